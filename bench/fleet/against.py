@@ -1,6 +1,5 @@
 """`bench fleet --against RELEASE`: this benchmark with the daemons and the `gd2` of a release."""
 
-import compileall
 import tempfile
 from pathlib import Path
 
@@ -21,8 +20,6 @@ def measure_release(release: str, peers: int) -> Measurement:
     with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
         sources = Path(directory)
         unpack(release, sources)
-        for package in ("gd2raft", "cli", "volgen"):
-            compileall.compile_dir(sources / package, quiet=1)
         return measure(peers, sources)
 
 

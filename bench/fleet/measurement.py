@@ -1,5 +1,6 @@
 """One run of `bench fleet`: every read and the usual commands, without and with a zone's outage."""
 
+import compileall
 import json
 import statistics
 import tempfile
@@ -9,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from bench.common import report
 from bench.common.findings import Findings
 from bench.crowd.crowd import Crowd
 from bench.fleet import diffs, load, routes, zone_reads
@@ -149,6 +151,8 @@ def _peak_memory_mib(pid: int) -> float:
 
 def measure(peers: int, sources: Path | None = None) -> Measurement:
     """Measure the daemons of this checkout, or those of the unpacked `sources`."""
+    for package in ("gd2raft", "cli", "volgen"):  # An installed `gd2` compiles nothing either.
+        compileall.compile_dir((sources or report.ROOT) / package, quiet=1)
     with (
         tempfile.TemporaryDirectory(prefix="gd2-fleet-") as directory,
         Crowd(VOTERS, Path(directory) / "p", sources=sources) as crowd,

@@ -212,6 +212,14 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
             "Identifies the request in the logs. The server generates one by default.",
         )
     )
+    if endpoint.name == "health":
+        found.append(
+            _header(
+                "X-Gluster-Brief",
+                "With `true`, only examples of similar findings are listed.",
+                "^(true|false)$",
+            )
+        )
     if endpoint.method in ("POST", "DELETE"):
         found.append(
             _header(

@@ -57,9 +57,9 @@ def _isolated(check: HealthCheck, view: ObservedView) -> Iterator[Finding]:
 
 def _dated(view: ObservedView, finding: Finding) -> Finding:
     """Add the start time to a finding if a stored condition provides one."""
-    if finding.since:
-        return finding
     code = finding.code.name
+    if finding.since or not view.with_code(code):
+        return finding
     path = finding.name.partition(":/")[2]
     known = (
         view.conditions.get((code, POOL, finding.peer_id))
@@ -70,7 +70,7 @@ def _dated(view: ObservedView, finding: Finding) -> Finding:
 
 
 def _ordered(found: list[Finding]) -> list[Finding]:
-    rank = {severity: number for number, severity in enumerate(Severity)}
     position = {code: number for number, code in enumerate(catalog().values())}
     position[PEER_UNREACHABLE] = -1  # A broken link explains the other findings.
-    return sorted(found, key=lambda each: (rank[each.severity], position[each.code]))
+    severities = list(Severity)
+    return sorted(found, key=lambda each: (severities.index(each.severity), position[each.code]))

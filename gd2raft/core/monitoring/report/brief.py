@@ -1,6 +1,5 @@
 """Shortens a report to examples of similar findings, of which a zone's outage has thousands."""
 
-from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 
 from gd2raft.core.findings import About, Finding
@@ -15,21 +14,21 @@ def examples(found: Sequence[Finding], roots: Mapping[Finding, Finding]) -> dict
     Findings are similar if they have the same code, severity and root cause. Without a cause they
     must be about volumes and have the same advice. A cause is never omitted.
     """
-    causes = set(roots.values())
+    causes = {id(root) for root in roots.values()}  # Hashing thousands of findings is slow.
     shown: dict[Finding, int] = {}
-    last_example: dict[Hashable, Finding] = {}
-    counts = Counter[Hashable]()
+    similar: dict[Hashable, list[Finding]] = {}
     for finding in found:
         root = roots.get(finding)
         has_own_advice = finding.about is not About.VOLUME or not finding.do
-        if root is None and (has_own_advice or finding in causes):
+        if root is None and (has_own_advice or id(finding) in causes):
             shown[finding] = 0
             continue
-        kind = (finding.code, finding.raised_to, root or finding.do)
-        counts[kind] += 1
-        if counts[kind] <= EXAMPLES_MAX:
+        kind = (finding.code, finding.raised_to, id(root) if root else finding.do)
+        group = similar.setdefault(kind, [])
+        group.append(finding)
+        if len(group) <= EXAMPLES_MAX:
             shown[finding] = 0
-            last_example[kind] = finding
-    for kind, count in counts.items():
-        shown[last_example[kind]] = max(0, count - EXAMPLES_MAX)
+    for group in similar.values():
+        if len(group) > EXAMPLES_MAX:
+            shown[group[EXAMPLES_MAX - 1]] = len(group) - EXAMPLES_MAX
     return shown

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from gd2raft.core.findings import About, Code, Finding, Serving, catalog
 
 _Place = tuple[str, ...]
-_Explaining = dict[Code, dict[_Place, Finding]]
-"""The possible causes by code, and by the place whose findings they can explain."""
+_Explaining = dict[Code, dict[_Place, int]]
+"""The positions of the possible causes by code, and by the place whose findings they can explain."""
 
 
 class VolumeHealth(NamedTuple):
@@ -22,45 +22,51 @@ class VolumeHealth(NamedTuple):
 
 
 def root_causes(found: Sequence[Finding]) -> dict[Finding, Finding]:
-    """Map each finding that follows from another one to the first finding of that chain."""
-    named = {(finding.code, finding.caused_by) for finding in found}
-    possible_causes = {cause for code, more in named for cause in (*code.caused_by, *more)}
-    explaining: _Explaining = {}
-    for finding in found:
-        if finding.code not in possible_causes:
-            continue
-        by_place = explaining.setdefault(finding.code, {})
-        for place in _explains(finding):
-            by_place.setdefault(place, finding)
+    """Map each finding that follows from another one to the first finding of that chain.
+
+    It works with positions in `found`, because hashing thousands of findings is slow.
+    """
+    kinds = {(finding.code, finding.caused_by) for finding in found}
+    present = {code for code, _ in kinds}
+    causes_of = {
+        (code, more): [cause for cause in (*more, *code.caused_by) if cause in present]
+        for code, more in kinds
+    }
+    explaining: _Explaining = {code: {} for codes in causes_of.values() for code in codes}
+    for position, finding in enumerate(found):
+        if (by_place := explaining.get(finding.code)) is not None:
+            for place in _explains(finding):
+                by_place.setdefault(place, position)
     direct = {}
-    for finding in found:
-        if cause := _direct_cause(finding, explaining):
-            direct[finding] = cause
+    for position, finding in enumerate(found):
+        codes = causes_of[finding.code, finding.caused_by]
+        if codes and (cause := _direct_cause(finding, codes, explaining)) is not None:
+            direct[position] = cause
     # Thousands of findings can share a cause, so each chain is followed once.
     root_of_cause = {cause: _follow(cause, direct) for cause in set(direct.values())}
     roots = {}
-    for finding, cause in direct.items():
-        if root := root_of_cause[cause]:
-            roots[finding] = root
+    for position, cause in direct.items():
+        if (root := root_of_cause[cause]) is not None:
+            roots[found[position]] = found[root]
     return roots
 
 
-def _direct_cause(effect: Finding, explaining: _Explaining) -> Finding | None:
-    for code in (*effect.caused_by, *effect.code.caused_by):
-        if code not in explaining:
-            continue
-        for place in _places(effect):
-            if cause := explaining[code].get(place):
-                return cause
+def _direct_cause(effect: Finding, codes: Sequence[Code], explaining: _Explaining) -> int | None:
+    places = _places(effect)
+    for code in codes:
+        by_place = explaining[code]
+        for place in places:
+            if place in by_place:
+                return by_place[place]
     return None
 
 
-def _follow(finding: Finding, direct: dict[Finding, Finding]) -> Finding | None:
+def _follow(position: int, direct: dict[int, int]) -> int | None:
     """Return the start of a chain of causes, or None if an extension's codes form a cycle."""
     for _ in catalog():
-        if finding not in direct:
-            return finding
-        finding = direct[finding]
+        if position not in direct:
+            return position
+        position = direct[position]
     return None
 
 
@@ -85,20 +91,24 @@ def _explains(cause: Finding) -> Iterator[_Place]:
         yield "device", cause.name  # Another peer may have found its disk.
 
 
-def _places(effect: Finding) -> Iterator[_Place]:
-    """Yield the places at which the cause of `effect` may be, the nearest first."""
-    if device := dict(effect.names).get("DEVICE"):
-        yield "device", device
+def _places(effect: Finding) -> list[_Place]:
+    """Return the places at which the cause of `effect` may be, the nearest first."""
+    places: list[_Place] = []
+    if effect.names and (device := dict(effect.names).get("DEVICE")):
+        places.append(("device", device))
     if effect.about is About.BRICK:
-        yield "brick", effect.name
-        yield "bricks on", effect.peer_id, effect.volume
-        yield "bricks on", effect.peer_id
-        yield "bricks of", effect.volume
+        places += [
+            ("brick", effect.name),
+            ("bricks on", effect.peer_id, effect.volume),
+            ("bricks on", effect.peer_id),
+            ("bricks of", effect.volume),
+        ]
     elif effect.about is About.VOLUME:
-        yield "volume", effect.volume
+        places.append(("volume", effect.volume))
     elif effect.peer_id:
-        yield "peer", effect.peer_id
-    yield ("pool",)
+        places.append(("peer", effect.peer_id))
+    places.append(("pool",))
+    return places
 
 
 def volume_states(found: Iterable[Finding]) -> dict[str, VolumeHealth]:
