@@ -12,6 +12,7 @@ from bench.fleet.state import BRICK_BYTES, REPLICAS
 
 NEW, EXISTING = "new volumes", "volumes that match the file"
 REPEATS, RATIO_MAX = 3, 12
+ENOUGH_S = 5.0
 
 
 def measure(pool: FleetPool, kind: str) -> dict[int, float]:
@@ -22,8 +23,8 @@ def measure(pool: FleetPool, kind: str) -> dict[int, float]:
     found = {}
     for count in (pool.size // 10, pool.size):
         file.write_text(json.dumps({"volumes": entries(pool, count)}))
-        times = []
-        for _ in range(REPEATS):
+        times: list[float] = []
+        while len(times) < REPEATS and sum(times) < ENOUGH_S:
             began = time.monotonic()
             load.run_gd2(pool, leader, ["diff", "-f", str(file)])
             times.append(time.monotonic() - began)

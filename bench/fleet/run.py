@@ -71,7 +71,7 @@ def _write_docs(
         f"The stall is the voters' own metric plus its resolution of {VOTER_TICK_S:g} s, which makes it an upper bound. The time of a command includes `gd2` itself.",
         f"`gd2 health` and `gd2 status` then run {REPEATS} more times each while the clients keep writing, and the tables show their medians. "
         "The first `gd2 health` directly follows the outage, during which the voters' metrics are scraped every second.",
-        f"`gd2 diff` runs {diffs.REPEATS} times for each file. The new volumes are planned and started on the three voters before the fleet is stored.",
+        f"`gd2 diff` runs {diffs.REPEATS} times for each file, or until that has taken {diffs.ENOUGH_S:g} s. The new volumes are planned and started on the three voters before the fleet is stored.",
     ]
     if release:
         facts.append(

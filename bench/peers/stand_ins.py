@@ -57,6 +57,8 @@ class StandIns:
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
 
     def close(self) -> None:
+        """Free the stand-ins' addresses too, because the same process may need them again."""
+        self.switch_off({record.id for record in self.records})
         self._loop.call_soon_threadsafe(self._loop.stop)
 
     def add(self, count: int, leader: str, voters: list[str]) -> None:
