@@ -1,6 +1,7 @@
 """Measures this peer's bricks and file systems. A disk that hangs is reported without sizes."""
 
 import asyncio
+import contextlib
 from collections.abc import Iterable
 
 import msgspec
@@ -70,19 +71,39 @@ def own_bricks(context: FeatureContext) -> list[model.Brick]:
     return [brick for volume in own_volumes(context) for brick in context.bricks(volume)]
 
 
-async def _space(context: FeatureContext, path: str) -> BrickFacts:
+def _spaces_of(paths: list[str]) -> dict[str, BrickFacts]:
+    """Measure every path, because project quotas give directories of one disk their own sizes."""
+    found = {}
+    for path in paths:
+        with contextlib.suppress(OSError):
+            found[path] = space_of(path)
+    return found
+
+
+async def _spaces(context: FeatureContext, paths: list[str]) -> dict[str, BrickFacts]:
     try:
-        return await context.disks.run(path, space_of, path, timeout_s=DISK_TIMEOUT_S)
+        return await context.disks.run(paths[0], _spaces_of, paths, timeout_s=DISK_TIMEOUT_S)
     except OSError:
-        return BrickFacts()
+        return {}
 
 
 async def measure(context: FeatureContext, bricks: list[model.Brick]) -> dict[str, BrickFacts]:
-    """Return the space and the state of each brick, by id."""
-    found = await asyncio.gather(*(_space(context, brick.path) for brick in bricks))
+    """Return the space and the state of each brick, by id. Each file system takes one thread."""
+    claims = context.view().brick_claims(context.peer_id)
+    by_disk: dict[object, list[str]] = {}
+    for brick in bricks:
+        claim = claims.get(brick.path)
+        disk = claim.file_system if claim and claim.fsid else brick.path
+        by_disk.setdefault(disk, []).append(brick.path)
+    spaces: dict[str, BrickFacts] = {}
+    for found in await asyncio.gather(*(_spaces(context, paths) for paths in by_disk.values())):
+        spaces |= found
     return {
-        brick.id: msgspec.structs.replace(facts, online=context.processes.status(brick.path).online)
-        for brick, facts in zip(bricks, found, strict=True)
+        brick.id: msgspec.structs.replace(
+            spaces.get(brick.path) or BrickFacts(),
+            online=context.processes.status(brick.path).online,
+        )
+        for brick in bricks
     }
 
 
@@ -113,7 +134,9 @@ async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> l
         if here or (usable and not f"{point}/".startswith(SYSTEM_DIRECTORIES)):
             source = mount.source if mount.source.startswith("/") else point
             by_source.setdefault(source, (point, []))[1].extend(brick.id for brick in here)
-    spaces = await asyncio.gather(*(_space(context, point) for point, _ in by_source.values()))
+    points = [point for point, _ in by_source.values()]
+    found = await asyncio.gather(*(_spaces(context, [point]) for point in points))
+    spaces = [each.get(point) or BrickFacts() for point, each in zip(points, found, strict=True)]
     return [
         FileSystem(path=point, fs_type=mounts[point].fstype, size=space.size, bricks=ids)
         for (point, ids), space in zip(by_source.values(), spaces, strict=True)
