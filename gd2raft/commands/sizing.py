@@ -184,14 +184,25 @@ def wanted_of(
 
 
 def replacement(
-    view: View, volume: model.Volume, brick: model.Brick, others: Sequence[model.Brick], ids: Ids
+    view: View, volume: model.Volume, brick: model.Brick, device: devices.Device | None, ids: Ids
 ) -> Spot:
-    """Place a replacement for `brick` on another device, taking the rest of its set into account.
+    """Place a replacement for `brick` on `device` or any other, beside the rest of its set.
 
-    Raises NoSpace if no device is suitable. `others` is unused, because the volume names them.
+    Raises NoSpace if no device is suitable.
     """
     offered = device_choice.candidates(view.glance, view.online)
-    return device_choice.place_successor(view, volume, brick, offered, ids.uuid())
+    if device is None:
+        return device_choice.place_successor(view, volume, brick, offered, ids.uuid())
+    (chosen,) = (each for each in offered if each.device.id == device.id)
+    try:
+        return device_choice.place_successor(view, volume, brick, [chosen], ids.uuid())
+    except placement.NoSpace as error:
+        raise placement.NoSpace(
+            f"device {chosen.name} cannot take the new brick, because "
+            f"{error.fields['devices'][chosen.name]}",
+            hint="choose another device",
+            fields=error.fields,
+        ) from None
 
 
 def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) -> tuple[Spot, ...]:

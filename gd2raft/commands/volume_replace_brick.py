@@ -41,7 +41,8 @@ from gd2raft.core.wording import counted
 class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
     """`src_*` identifies the old brick and `dst_*` the new one, with peers by id, name or address.
 
-    For a brick on a device, `dst_*` can be left empty to choose another device automatically.
+    For a brick on a device, `dst_*` can name another device instead of a directory, or be left
+    empty to choose a device automatically.
 
     `force` allows the new directory to be created, to be on the root partition, to be a mount
     point, and to share a peer with another copy. `accept_loss` proceeds even if self-heal still has
@@ -137,11 +138,12 @@ def spots_of(
     position: brick_change.Position,
     ids: Ids,
 ) -> tuple[Spot, ...]:
-    """Return the new brick's placement on a device, or () if the request names the new brick.
+    """Return the new brick's placement on a device, or () if the request names a directory.
 
     Raises Refused or NoSpace.
     """
-    if request.dst_peerid or request.dst_brickpath:
+    device = _named_device(view, request) if position.brick.device else None
+    if device is None and (request.dst_peerid or request.dst_brickpath):
         return ()
     if not position.brick.device:
         raise Refused(
@@ -153,9 +155,18 @@ def spots_of(
     check_filled(view, volume, position)
     if not request.accept_loss:
         _check_set_complete(view, volume, position)
-    spots = (sizing.replacement(view, volume, position.brick, position.others, ids),)
+    spots = (sizing.replacement(view, volume, position.brick, device, ids),)
     sizing.relied_on(view, spots)
     return spots
+
+
+def _named_device(view: View, request: VolumeReplaceBrick) -> devices.Device | None:
+    """Return the device that the request names as the new brick's place, if it names one."""
+    if not request.dst_peerid or len(peers := view.find_peers(request.dst_peerid)) != 1:
+        return None
+    path = request.dst_brickpath.rstrip("/")
+    found = devices.of_peer(view.glance, peers[0].id)
+    return next((device for device in found if device.path == path), None)
 
 
 def check_filled(view: View, volume: model.Volume, position: brick_change.Position) -> None:

@@ -331,6 +331,30 @@ def test_a_brick_on_a_device_is_moved_to_an_automatically_chosen_device() -> Non
     ) == 1
 
 
+@pytest.mark.parametrize("number", [4, 5])
+def test_a_brick_on_a_device_is_moved_to_the_device_that_is_named(number: int) -> None:
+    pool = equipped(5)
+    volume = pool_after(pool, sized(replica=3, exclude_peers=["node4", "node5"]))
+    pool.do("volume-start", None, volume="v")
+    old, other, _ = volume.bricks()
+    fields = {
+        "volume": "v",
+        "src_peerid": old.peer_id,
+        "src_brickpath": old.path,
+        "dst_brickpath": "/disk",
+    }
+    for brick, reason in ((old, "the brick to be replaced is on it"), (other, "set")):
+        why = refused(pool, "volume-replace-brick", **fields, dst_peerid=brick.peer_id, force=True)
+        assert (why.code, why.hint) == ("no-space", "choose another device")
+        assert reason in why.message.partition(":/disk cannot take the new brick, because")[2]
+    done = pool.do("volume-replace-brick", None, **fields, dst_peerid=host(number))
+    assert done.outcome == "done"
+    after = pool.view().volume("v")
+    assert after is not None
+    new = next(after.bricks())
+    assert (new.device, new.size) == (device(number).id, old.size)
+
+
 def test_a_moved_brick_is_not_a_heal_source_until_it_is_filled() -> None:
     pool = equipped(4)
     volume = pool_after(pool, sized(replica=2, exclude_peers=["node3", "node4"]))

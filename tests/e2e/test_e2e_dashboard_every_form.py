@@ -6,13 +6,14 @@ GD2_PICTURES=DIRECTORY saves every page there: wide and on a phone, light and da
 import os
 import shutil
 import signal
+import tempfile
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from kit import damage, kept
 from kit.checks import settle
-from kit.disks import GIB, LoopDevices, shell
+from kit.disks import GIB, LoopDevices, mount_new_disk, shell
 from kit.forms import Forms, page_without_script_errors, scene, sending, visit
 from kit.georep import session
 from kit.peer import Peer
@@ -350,6 +351,13 @@ def test_a_volume_by_size_and_its_snapshots(site: tuple[Pool, Page]) -> None:
     def snapshots() -> list[dict[str, Any]]:
         return [each for found in peer.get("/v1/snapshots", volume="v") for each in found["snaps"]]
 
+    def wait_for_successors() -> None:
+        def count_bricks() -> int:
+            return sum(len(device["bricks"]) for device in peer.get("/v1/devices"))
+
+        until(lambda: count_bricks() == 3, "the old brick is deleted", 120, every=1)
+        until(lambda: peer.get("/v1/health")["volume-states"] == {}, "v is healed", 120, every=1)
+
     open_volume(page, "v")
     with sending(
         page,
@@ -367,7 +375,16 @@ def test_a_volume_by_size_and_its_snapshots(site: tuple[Pool, Page]) -> None:
         old = bricks_of(peer, "v")[0]
         forms.send("brick-replace", "Replace", "tbody", confirm="v")
         assert old not in bricks_of(peer, "v")
-        until(lambda: peer.get("/v1/health")["volume-states"] == {}, "v is healed", 120, every=1)
+        wait_for_successors()
+        # The first brick's former peer is now the only one without a copy.
+        host, page_shows = old.partition(":")[0], bricks_of(peer, "v")[0]
+        page.find("tbody tr:first-child", page_shows)
+        page.click("tbody button", "Replace")
+        assert len(page.find("dialog [name=device]").text.strip().splitlines()) == 2
+        scene(page, "dialog-replace")
+        forms.submit("brick-replace", device=f"{host}:", confirm="v")
+        assert bricks_of(peer, "v")[0].startswith(f"{host}:")
+        wait_for_successors()
         forms.send("volume-resize", "Resize", size="2 GiB")
         assert (peer.volumes()["v"]["capacity"], len(bricks_of(peer, "v"))) == (2 * GIB, 3)
 
@@ -537,6 +554,8 @@ def test_maintenance_and_every_page(site: tuple[Pool, Page]) -> None:
 
 def see_every_page(page: Page, peer: Peer) -> None:
     """Open each page while a peer is in maintenance and a volume has a long name."""
+    visit(page, "")
+    page.find(f"{row('Maintenance')} button", "Exit maintenance")
     for name, place, css, text in (
         ("overview", "", "main:has(.tile .space) .verdict.warn", "1 volume is not healthy"),
         ("volumes", "volumes", "td .space", ""),
@@ -653,6 +672,35 @@ def create_volumes(forms: Forms, pool: Pool) -> None:
     create("sized", size="1 GiB")
     assert peer.volumes()["sized"]["capacity"] == GIB
     remove("sized")
+
+
+def test_the_suggested_bricks_are_accepted(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start()
+    peer = pool[0]
+    disk = mount_new_disk(peer, "mkfs.xfs")
+    with (
+        tempfile.TemporaryDirectory(dir="/var/tmp") as srv,
+        peer.machine.network(),
+        page_without_script_errors() as page,
+    ):
+        shell(peer, f"mount --bind {srv} /srv")  # This keeps the real /srv clean.
+        log_in(page, peer)
+        forms = Forms(page)
+        visit(page, "volumes")
+        forms.send("volume-create", "Create a volume", name="on-disk")
+        assert bricks_of(peer, "on-disk") == [f"{peer.address}:{disk}/on-disk"]
+        page.find("h1", "on-disk")
+        visit(page, "volumes")
+        page.click("button", "Create a volume")
+        page.click(".pick option[value='/']")
+        page.type("name", "on-root\n")
+        page.find("dialog .wrong .advice", "tick “Force”")
+        scene(page, "dialog-create")
+        forms.submit("volume-create", force=True)
+        assert bricks_of(peer, "on-root") == [f"{peer.address}:/srv/on-root"]
+        pool.online("on-root")
+        visit(page, "manual")
+        pool.remove("on-root")
 
 
 def test_a_drain_of_directories_offers_each_step_that_it_waits_for(make_pool: MakePool) -> None:

@@ -32,15 +32,23 @@ def brick_of(text: str) -> tuple[str, str]:
     return peer.strip("[]"), "/" + path
 
 
-def _filling(session: Session, volume: str, brick: str) -> str:
-    """Say whether self-heal can fill the brick, which may itself still be listed as offline."""
+def _filling(session: Session, volume: str, *new: str) -> str:
+    """Say whether self-heal can fill a new brick, which may itself still be listed as offline."""
     for each in blockers_of(session, volume):
-        if each["cause"] in ("brick-absent", "disabled") and each.get("brick") != brick:
+        if each["cause"] in ("brick-absent", "disabled") and each.get("brick") not in new:
             return f"The heal cannot finish while {each['what']}. {each['do']}"
     return (
         "self-heal is filling the new brick; check the progress with: "
         f"gd2 volume heal {volume} --wait"
     )
+
+
+def _names_of_new_brick(volume: dict[str, Any], peer: str, path: str) -> list[str]:
+    """Return the names that the new brick may have. On a device, it gets a path of its own."""
+    bricks = [brick for each in volume.get("subvols", ()) for brick in each["bricks"]]
+    on_peer = [brick for brick in bricks if peer in (brick["host"], brick["peer-id"])]
+    named = [brick for brick in on_peer if brick["path"] == path]
+    return [f"{brick['host']}:{brick['path']}" for brick in named or on_peer]
 
 
 def replace_brick(session: Session, words: Parsed) -> None:
@@ -59,12 +67,14 @@ def replace_brick(session: Session, words: Parsed) -> None:
     }
     confirm_outage(session, name, [words.name(1)])
     answer = session.write("POST", "volumes", name, "replacebrick", body=body)
-    session.show(
-        answer,
-        lambda _: (
-            f"volume replace-brick: {name}: success\n{_filling(session, name, words.name(2))}"
-        ),
-    )
+
+    def render(volume: dict[str, Any]) -> str:
+        new = _names_of_new_brick(volume, peer, path)
+        return (
+            f"volume replace-brick: {name}: success\n{_filling(session, name, words.name(2), *new)}"
+        )
+
+    session.show(answer, render)
 
 
 def adopt_brick(session: Session, words: Parsed) -> None:
@@ -264,7 +274,8 @@ COMMANDS = {
             ),
         ),
         "Replace a brick with an empty one, which self-heal then fills. This works even if the "
-        "peer of the old brick is dead.\n\n" + ACCEPT_LOSS,
+        "peer of the old brick is dead. For a brick on a device, NEW-BRICK can be another device, "
+        "as PEER:DEVICE.\n\n" + ACCEPT_LOSS,
         replace_brick,
         examples=("gd2 volume replace-brick data node3:/bricks/data node4:/bricks/data commit",),
     ),

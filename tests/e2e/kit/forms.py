@@ -13,7 +13,7 @@ from pathlib import Path
 from bench.common.browser import PHONE, WIDE, Page, open_page
 
 QUESTIONS_MAX = 5
-NAME_LISTS = ("volume", "user", "peer", "zone")
+NAME_LISTS = ("volume", "user", "peer", "zone", "device")
 """These lists offer the names of the pool's objects, so one name stands for all."""
 CHOICES = """return [...document.querySelectorAll("dialog[open] [name]:is(select, [type=checkbox]):enabled")]
   .map((each) => each.options

@@ -17,6 +17,7 @@ import * as kept from "./kept.js";
 import { may } from "./me.js";
 import { action as button, events, events_of, field, figure, loading, pager, space, status, table, wrapped } from "./parts.js";
 import { refill_card } from "./refills.js";
+import { replace_brick } from "./replace_brick.js";
 import * as quota from "./quota.js";
 import * as snapshots from "./snapshots.js";
 import { mounting, options } from "./volume_options.js";
@@ -110,24 +111,11 @@ function brick_table(volume, bricks, heals, redraw) {
       space(b.size),
       waiting.get(b.info.id)?.toLocaleString("en") ?? "–",
       b.port ? h("span", { class: "whole" }, b.port) : "–",
-      ...(replaceable ? [h("div", { class: "actions" }, button("Replace", replace(volume, b.info)))] : []),
+      ...(replaceable ? [h("div", { class: "actions" }, button("Replace", () => replace_brick(volume, b.info)))] : []),
     ],
   }));
   return [table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port", ...(replaceable ? [""] : [])], rows, "The peers of this volume are not responding."), shown.buttons];
 }
-
-const replace = (volume, old) => ({
-  id: "brick-replace", title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: volume.name,
-  text: "The brick leaves the volume, and self-heal fills the new one from the other copies. Until then the volume has one copy less.",
-  fields: volume.capacity
-    ? h("p", {}, "The pool places the new brick on a device that has room for it.")
-    : [field("New brick", "brick", { pattern: ".+:/.+", title: "Enter the brick as PEER:/PATH.", placeholder: `${old.host}:/bricks/new` }), forced()],
-  request: ({ brick, force }) => {
-    const at = brick?.indexOf(":/");
-    const target = brick && { "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } };
-    return post(path(volume, "/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, ...target });
-  },
-});
 
 function busy(volume, history) {
   if (history === undefined) return loading();
