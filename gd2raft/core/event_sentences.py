@@ -188,6 +188,8 @@ def sentence_of(name: str, data: Mapping[str, str]) -> str:
     'options of volume v1 were set (a=b)'
     >>> sentence_of("SNAPSHOT_CREATE_FAILED", {"volume": "web", "periods": "daily", "force": "yes"})
     'a snapshot of volume web could not be taken (for the daily schedule, with force)'
+    >>> sentence_of("VOLUME_CREATE", {"accepted": "power-cut", "bricks": "a:/b", "volume": "v"})
+    'volume v was created (a:/b, accepted power-cut)'
     """
     if (action := _action_of(name)) is None:
         return ""
@@ -202,9 +204,10 @@ def sentence_of(name: str, data: Mapping[str, str]) -> str:
     if name == "SNAPSHOT_CREATE_FAILED":
         hidden.add("snapshot")  # It does not exist, and each attempt of a schedule has a new name.
     details = []
-    for field, value in data.items():
-        if value and field not in hidden:
-            details.append(_phrase(field, value))
+    # The accepted harms come last, because any list after them would seem to be accepted too.
+    for field in sorted(data, key=lambda field: field == "accepted"):
+        if data[field] and field not in hidden:
+            details.append(_phrase(field, data[field]))
     sentence = template.format_map(data)
     return f"{sentence} ({', '.join(details)})" if details else sentence
 

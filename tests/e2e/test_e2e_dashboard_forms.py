@@ -3,14 +3,12 @@
 GD2_PICTURES=DIRECTORY saves the scenes there.
 """
 
-import os
-from pathlib import Path
-
 import pytest
+from kit.forms import scene
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
-from bench.common.browser import PHONE, WIDE, Page, open_page
+from bench.common.browser import Page, open_page
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -37,17 +35,6 @@ def test_the_forms_add_a_peer_show_warnings_and_name_only_their_own_controls(
         assert [
             each for each in page.browser.get_log("browser") if each["source"] != "network"
         ] == []
-
-
-def scene(page: Page, name: str) -> None:
-    """Check that users' text created no elements, and that the page fits a phone."""
-    if directory := os.environ.get("GD2_PICTURES"):
-        page.picture(Path(directory, f"{name}-phone.png"), PHONE)
-        page.picture(Path(directory, f"{name}.png"))
-    page.resize(PHONE)
-    found = page.run("return [document.querySelector('b'), document.documentElement.scrollWidth]")
-    assert found == [None, PHONE], name
-    page.resize(WIDE)
 
 
 def add_peers(page: Page, pool: Pool) -> None:

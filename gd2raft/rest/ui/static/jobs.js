@@ -42,16 +42,19 @@ const stop_button = (job) =>
 
 const status_command = (job) => ["gd2 volume", job.kind, job.volume, ...job.bricks.map((b) => `'${b.replaceAll("'", "'\\''")}'`), "status"].join(" ");
 
+const may_stop = (list) => may("operator") && list.some(runs);
+
 export const job_table = (list) =>
-  table(["Volume", "Job", "State", "Progress", "Moved", "Started"], list.map((job) => ({
+  table(["Volume", "Job", "State", "Progress", "Moved", "Started", ...(may_stop(list) ? [""] : [])], list.map((job) => ({
     key: job.id,
     cells: [
       volume_link(job.volume),
       h("span", { class: "whole" }, `${job.kind} ${job.option}`),
       [status(COLOURS[job.status] ?? "busy", job.status), job.failures > 0 && status("warn", count(job.failures, "failure")),
         (job.failures > 0 || job.status === "failed") && command(status_command(job))],
-      h("div", { class: "row" }, progress(job), runs(job) && may("operator") && stop_button(job)),
+      progress(job),
       h("span", { class: "whole" }, `${count(job.files, "file")}, ${size(job.size)}`),
       when(new Date(job.started * 1000).toISOString()),
+      ...(may_stop(list) ? [h("div", { class: "actions" }, runs(job) && stop_button(job))] : []),
     ],
   })), "No jobs yet. Rebalance and remove-brick jobs appear here.");

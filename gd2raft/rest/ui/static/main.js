@@ -54,6 +54,8 @@ const HELP = {
   health: "docs/operate/monitoring.md",
   alerts: "docs/operate/alerts.md",
   access: "docs/security.md#users-and-roles",
+  usage: "docs/operate/teams.md#see-who-uses-the-space",
+  audit: "docs/operate/teams.md#see-who-changed-what",
 };
 
 const app = document.getElementById("app");

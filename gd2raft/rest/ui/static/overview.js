@@ -54,7 +54,9 @@ function other_space() {
 export function show() {
   const { muted, peers, volumes, started } = live.health;
   const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").map((f) => f.cause || f.id));
-  const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (causes.has(f.cause || f.id) ? "wrong" : "notes"));
+  // Maintenance mutes the findings that it causes, so only its own notice explains a degraded volume.
+  const rank = (f) => (causes.has(f.cause || f.id) ? "wrong" : f.code === "PEER_MAINTENANCE" ? "maintenance" : "notes");
+  const { wrong = [], maintenance = [], notes = [] } = Object.groupBy(live.health.findings, rank);
   const states = Object.groupBy(Object.values(live.health["volume-states"]).filter((v) => v.state !== "serving"), (v) => v.state);
   const down = states.unavailable?.length ?? 0, impaired = Object.values(states).flat().length;
   const others = [...Object.entries(states).map(([state, list]) => [list.length, state]), [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));
@@ -67,6 +69,7 @@ export function show() {
       capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, [space(capacity.usable), other_space()], "#/volumes"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : refills.length ? "self-heal is filling bricks" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
+    maintenance.length > 0 && card("Maintenance", findings(maintenance)),
     refill_card(refills),
     running.length > 0 && card("Running", jobs.job_table(running)),
     pool_charts(all_volumes, capacity, history),
