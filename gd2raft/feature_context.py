@@ -14,7 +14,7 @@ from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DiskCalls
 from gd2raft.process.mount import MountPlace
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.rest.v1.health import Health
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.messages import BrickOpReply

@@ -21,8 +21,8 @@ from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2cli.problems import OUTCOME_UNKNOWN
 from gd2raft.core import model
+from gd2raft.core.copies.new_copies import unfilled
 from gd2raft.core.security import volume_authority
-from gd2raft.core.volumes.new_copies import unfilled
 from gd2raft.features.bitrot.records import SIGNING, Signing
 
 BITROT = "features.bitrot"

@@ -14,8 +14,8 @@ from bench.admin.state import SHARED_STORAGE, is_started
 from bench.integrity.disks import STATE
 from bench.rig.sides import NotDone, wait_for
 from gd2raft.core import model
+from gd2raft.core.restored_bricks.restored_copies import RESTORED_COPIES
 from gd2raft.core.security import volume_authority
-from gd2raft.core.volumes.suspect_copies import SUSPECTS
 from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
@@ -53,7 +53,9 @@ def inventory(servers: Servers) -> set[str]:
     """Describe each key of the pool, and each process, mount, file and login of its servers."""
     state = servers.read_state()
     empty = {key for key, item in state.items.items() if item.value == b"{}"}
-    unused = {key for key in empty if key.startswith(SUSPECTS)}  # Each peer keeps its record.
+    unused = {
+        key for key in empty if key.startswith(RESTORED_COPIES)
+    }  # Each peer keeps its record.
     found = {f"key {key}" for key in state.items.keys() - unused}
     for at, host in enumerate(servers.hosts):
         own = [f"mount {mount.point}" for mount in servers.mounts(at)]

@@ -12,7 +12,7 @@ from bench.admin.state import State, is_started, type_of
 from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2raft.core import model
-from gd2raft.core.volumes.new_copies import unfilled
+from gd2raft.core.copies.new_copies import unfilled
 from gd2raft.core.volumes.stored_format import is_on
 
 OPEN_FILES = re.compile(r"a new graph|user\.protect-open-files")

@@ -7,8 +7,8 @@ from pathlib import Path
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
-from gd2raft.core.volumes.protections import HIDE_META
-from gd2raft.core.volumes.read_mostly import GROUP
+from gd2raft.core.options.protections import HIDE_META
+from gd2raft.core.options.read_mostly import GROUP
 
 
 class OurPool(Gd2raftPool):

@@ -7,15 +7,15 @@ import msgspec
 
 from bench.fleet.state import BRICK_BYTES, Fleet
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_survey import BrickReport
-from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.copies.brick_survey import BrickReport
+from gd2raft.core.copies.heal_sources import Marks
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.features.capacity import disks
 from gd2raft.gluster.evidence import open_files
 from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports
 from gd2raft.peers.relayed_queries import RELAY, Question, Relayed
 from gd2raft.queries.built_in import HEAL_COUNT
 from gd2raft.queries.kind import Answered
-from gd2raft.rest.backend import BrickFacts, SizeInfo
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

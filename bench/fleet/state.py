@@ -10,8 +10,8 @@ from collections.abc import Set as AbstractSet
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition, Conditions
+from gd2raft.core.options.options import glusterd_defaults
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes.options import glusterd_defaults
 
 ZONES = ("zone1", "zone2", "zone3", "zone4")
 LOST_ZONE = ZONES[-1]

@@ -16,8 +16,8 @@ from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.core import model
 from gd2raft.core.kv import KeyValueState
 from gd2raft.core.monitoring.events import gluster_events
+from gd2raft.core.options import options
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes import options
 from gd2raft.features.quota import conf_file
 from gd2raft.gluster import glusterd_directory
 from gd2raft.rest import auth, body, proxies

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from bench.rig.namespaces import Host, RigError
 from bench.rig.ours import Gd2raft, RestFailed
-from gd2raft.core.volumes.options import Option
+from gd2raft.core.options.options import Option
 
 USE_S = 25.0
 MEANT_TO_HINDER = (

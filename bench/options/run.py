@@ -8,7 +8,7 @@ from bench.options import in_use, values
 from bench.rig import ours, theirs
 from bench.rig.glusterd_rpc import GlusterdBroken, GlusterdRefused
 from bench.rig.namespaces import why_not
-from gd2raft.core.volumes.options import Option
+from gd2raft.core.options.options import Option
 from gd2volgen.tables import option_table
 
 

@@ -1,7 +1,7 @@
 """Which values of an option are worth trying, by its type."""
 
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import Option, default_of
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import Option, default_of
 
 SPELLINGS = {
     "bool": ("Enable", "2"),

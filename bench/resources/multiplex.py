@@ -27,7 +27,7 @@ from bench.common.ending import ended_by_signals
 from bench.rig import ours, theirs
 from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import BRICK, CLIENT, NotDone, count, serving_ports, wait_for
-from gd2raft.core.volumes.option_effects import BRICKS_PER_PROCESS, MULTIPLEX
+from gd2raft.core.options.ineffective_options import BRICKS_PER_PROCESS, MULTIPLEX
 from gd2raft.gluster import multiplexing
 from gd2raft.process.shared_process import FILES_PER_BRICK
 from gd2raft.sunrpc.portmap import port_of_brick

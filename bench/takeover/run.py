@@ -17,7 +17,7 @@ from bench.rig.sides import wait_for
 from bench.takeover.cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover.kills import at_point
 from bench.volfiles.compare import file_differences
-from gd2raft.core.volumes.protections import CURRENT_READS
+from gd2raft.core.options.protections import CURRENT_READS
 from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
 

@@ -9,7 +9,7 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gd2raft.core.volumes.options import Option, OptionTable
+from gd2raft.core.options.options import Option, OptionTable
 
 VOLUME = "VOL"
 HOSTS = ("10.77.0.1", "10.77.0.2", "10.77.0.3")

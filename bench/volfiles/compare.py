@@ -12,11 +12,12 @@ from typing import NamedTuple
 from bench.volfiles import deliberate
 from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
+from gd2raft.core.copies import availability
+from gd2raft.core.options.option_conflicts import IO_CACHE, ORDERED, implied
+from gd2raft.core.options.option_values import in_seconds, truth
+from gd2raft.core.options.own_options import protections
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import availability, stored_format
-from gd2raft.core.volumes.option_conflicts import IO_CACHE, ORDERED, implied
-from gd2raft.core.volumes.option_values import in_seconds, truth
-from gd2raft.core.volumes.own_options import protections
+from gd2raft.core.volumes import stored_format
 from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})

@@ -47,7 +47,7 @@ NOT_COMPARED = {
     ),
     "lookup-optimize off after a job or a change of the name hash": (
         "Clients would miss files, and create a second file of one name.",
-        "gd2raft/core/volumes/name_search.py",
+        "gd2raft/core/options/name_search.py",
     ),
     "md-cache-timeout 0 during the first part of a job": (
         "Clients would keep the old layouts, and lose saves.",
@@ -63,11 +63,11 @@ NOT_COMPARED = {
     ),
     "more threads and whole files for self-heal": (
         "A new brick is filled sooner.",
-        "gd2raft/core/volumes/heal_tuning.py",
+        "gd2raft/core/options/heal_tuning.py",
     ),
     "the peers' own addresses in a brick's list of clients": (
         "A peer must reach its own bricks.",
-        "gd2raft/core/volumes/own_bricks.py",
+        "gd2raft/core/options/own_bricks.py",
     ),
 }
 """What the daemon adds in certain states, with the reason and the code. Unit tests cover these."""

@@ -42,8 +42,8 @@ from bench.volfiles.compare import (
 )
 from bench.volfiles.volfile_sides import Ours, Outcome, Theirs
 from gd2raft.commands.op_versions import WITHOUT_NFS
-from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
-from gd2raft.core.volumes.options import OptionTable
+from gd2raft.core.options.option_conflicts import ORDERED, has_unordered_shards
+from gd2raft.core.options.options import OptionTable
 from gd2raft.process import installed
 from gd2volgen.tables import option_table
 

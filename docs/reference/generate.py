@@ -23,8 +23,8 @@ from gd2cli.tree import WordsCommand
 from gd2raft import config
 from gd2raft.core.findings import Code, catalog
 from gd2raft.core.guards.harms import MEANINGS
-from gd2raft.core.volumes.options import Option
-from gd2raft.core.volumes.own_options import OWN_OPTIONS
+from gd2raft.core.options.options import Option
+from gd2raft.core.options.own_options import OWN_OPTIONS
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
 from gd2raft.pool_file.schema import json_schema

@@ -15,8 +15,8 @@ from pathlib import Path
 from gd2raft.brick import ordered_walk
 from gd2raft.brick.tree import gfid_of, status_of
 from gd2raft.core.copies.entries import readable
+from gd2raft.core.restored_bricks.restored_copies import OldFiles
 from gd2raft.core.volumes.brick_layout import NEEDS_ROOM, PURGED, SET_ASIDE_DIRECTORY, handle_of
-from gd2raft.core.volumes.suspect_copies import OldFiles
 from gd2raft.durable_files import sync_directory
 
 ROOM_SHARE = 0.85

@@ -23,7 +23,8 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes import brick_lists, generations, jobs, known_damage, suspect_copies
+from gd2raft.core.restored_bricks import brick_lists, generations, restored_copies
+from gd2raft.core.volumes import jobs, known_damage
 from gd2raft.core.wording import counted
 
 
@@ -121,8 +122,8 @@ def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
 
 def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
     """Return the command line that brings a reset brick back into service."""
-    if generations.is_left_behind(brick) or suspect_copies.find(view, brick):
-        return suspect_copies.command(view, volume, brick, "refill")
+    if generations.is_left_behind(brick) or restored_copies.find(view, brick):
+        return restored_copies.command(view, volume, brick, "refill")
     name = brick_name(view, brick)
     return f"gd2 volume reset-brick {volume.name} {name} {name} commit force"
 

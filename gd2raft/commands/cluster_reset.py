@@ -4,8 +4,8 @@ from gd2raft.commands import refusals
 from gd2raft.commands.hooked import pool_wide
 from gd2raft.commands.volume_reset import check_chosen
 from gd2raft.core import model, plan
+from gd2raft.core.options import options
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volumes import options
 
 
 class ClusterReset(Request, frozen=True, kw_only=True):

@@ -10,9 +10,9 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
+from gd2raft.core.options.options import Option
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.volumes.gluster_versions import NEWEST, release
-from gd2raft.core.volumes.options import Option
 
 WITHOUT_NFS = 110000
 NAMES_SHOWN = 5

@@ -10,13 +10,13 @@ from gd2raft.commands.subvolume_options import clients
 from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
+from gd2raft.core.options import idle_options, option_conflicts, options, own_options
+from gd2raft.core.options.option_conflicts import implied
+from gd2raft.core.options.option_values import ValueRefused, integer
+from gd2raft.core.options.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import idle_options, option_conflicts, options, own_options
-from gd2raft.core.volumes.option_conflicts import implied
-from gd2raft.core.volumes.option_values import ValueRefused, integer
-from gd2raft.core.volumes.options import ADDRESS_FAMILY, user_xlators
 from gd2raft.core.wording import some
 
 READ_SUBVOLUME = "cluster.read-subvolume"

@@ -8,8 +8,8 @@ import re
 from gd2raft.commands import refusals
 from gd2raft.commands.option_checks import unmasked
 from gd2raft.core import model, plan
+from gd2raft.core.options import options
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
-from gd2raft.core.volumes import options
 
 NAME_CHARS_MAX = 64
 OPTIONS_MAX = 200

@@ -14,10 +14,10 @@ from gd2raft.core.guards.effects import DisksGivenUp
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.restored_bricks import misplaced, restored_copies
 from gd2raft.core.security import former_peers, secret_rotation
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import misplaced, suspect_copies
 from gd2raft.core.wording import counted, some
 
 
@@ -58,7 +58,7 @@ def forgotten(view: View, peer: model.Peer) -> tuple[plan.Change, ...]:
         *(plan.delete(key) for key, _ in view.reader.list(model.leftovers_prefix(peer.id))),
         *devices.gone_with(view, peer.id),
         plan.delete(conditions.key_of(peer.id)),
-        plan.delete(suspect_copies.key_of(peer.id)),
+        plan.delete(restored_copies.key_of(peer.id)),
         plan.delete(misplaced.key_of(peer.id)),
         *former_peers.recorded(view, peer),
     )

@@ -31,12 +31,14 @@ from gd2raft.core.guards.effects import (
     volume_name,
 )
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.options import options
+from gd2raft.core.options.client_addresses import ALLOW
 from gd2raft.core.plan import Change, Plan, Step
+from gd2raft.core.restored_bricks import brick_lists
 from gd2raft.core.security import client_lists
 from gd2raft.core.storage import devices, disk_copies, evacuation
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import brick_lists, free_space, job_damage, jobs, options
-from gd2raft.core.volumes.client_addresses import ALLOW
+from gd2raft.core.volumes import free_space, job_damage, jobs
 
 
 def effects_of(view: model.View, plan: Plan) -> list[Effect]:

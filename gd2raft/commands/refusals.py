@@ -7,8 +7,8 @@ import contextlib
 from collections.abc import Iterator
 
 from gd2raft.core.monitoring.pool import recovery_advice
+from gd2raft.core.options import options
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes import options
 
 OPTIONS_HELP = "`gd2 volume set help` lists the options"
 

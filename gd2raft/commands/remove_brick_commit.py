@@ -18,10 +18,11 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.restored_bricks import misplaced
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.requests import ADDED
-from gd2raft.core.volumes import careful_migration, jobs, misplaced
+from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.core.wording import counted
 
 

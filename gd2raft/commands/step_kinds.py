@@ -3,8 +3,8 @@
 The code that runs on a peer for each step is in gd2raft/steps.
 """
 
+from gd2raft.core.copies.copy_comparison import Member
 from gd2raft.core.plan import Arguments, StepKind
-from gd2raft.core.volumes.copy_comparison import Member
 
 
 class PrepareBrick(Arguments, frozen=True, kw_only=True):

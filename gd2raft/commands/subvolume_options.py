@@ -7,8 +7,8 @@ xlator is turned off.
 from collections.abc import Mapping
 
 from gd2raft.core.model import Volume
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import some
 
 NUFA, LOCAL_VOLUME = "cluster.nufa", "cluster.local-volume-name"

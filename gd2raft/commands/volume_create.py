@@ -34,11 +34,11 @@ from gd2raft.core.addresses import (
 )
 from gd2raft.core.guards.consent import FORCED_BRICKS
 from gd2raft.core.kv import VALUE_BYTES_MAX
+from gd2raft.core.options import options, protections, root_owner
+from gd2raft.core.options.ineffective_options import SHARD
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import options, protections, root_owner
-from gd2raft.core.volumes.option_effects import SHARD
 
 NAME_MAX = 255
 RESERVED = frozenset(

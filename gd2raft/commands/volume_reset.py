@@ -6,10 +6,12 @@ from gd2raft.commands import lookup, op_versions, option_checks, refusals
 from gd2raft.commands.hooked import around
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import model
+from gd2raft.core.copies import availability
+from gd2raft.core.options import name_search, options, own_options
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import availability, name_search, options, own_options, stored_format
+from gd2raft.core.volumes import stored_format
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):

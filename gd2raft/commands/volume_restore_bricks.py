@@ -1,6 +1,6 @@
 """volume restore-bricks: give a volume of a restored pool the bricks that it had last.
 
-The bricks come from the list that the surviving bricks keep (core/volumes/brick_lists.py). No
+The bricks come from the list that the surviving bricks keep (core/restored_bricks/brick_lists.py). No
 directory is changed. Each brick's stamp is checked as usual when the brick starts.
 """
 
@@ -13,9 +13,9 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.restored_bricks import brick_lists, misplaced
+from gd2raft.core.restored_bricks.brick_lists import BrickList, Discovery
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import brick_lists, misplaced
-from gd2raft.core.volumes.brick_lists import BrickList, Discovery
 from gd2raft.core.wording import some
 
 

@@ -9,21 +9,14 @@ from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import model
+from gd2raft.core.options import multi_client, name_search, read_mostly, tcp_timeouts
+from gd2raft.core.options.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import reaches
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import (
-    careful_migration,
-    compressed_migration,
-    jobs,
-    multi_client,
-    name_search,
-    read_mostly,
-    tcp_timeouts,
-)
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.core.volumes import careful_migration, compressed_migration, jobs
 
 PARALLEL_READDIR = "performance.parallel-readdir"
 

@@ -2,9 +2,9 @@
 
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import change_volume
+from gd2raft.core.options import protections
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import protections
 
 
 class VolumeUpgrade(Request, frozen=True, kw_only=True):

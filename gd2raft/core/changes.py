@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.copies import refills
 from gd2raft.core.kv import Event
 from gd2raft.core.security import secret_rotation, volume_authority
-from gd2raft.core.volumes import jobs, refills
+from gd2raft.core.volumes import jobs
 
 
 class Changes:

@@ -37,7 +37,6 @@ import msgspec
 
 from gd2raft.core import addresses
 from gd2raft.core.addresses import host_of as host_of
-from gd2raft.core.kept import with_unknown_keys
 from gd2raft.core.kv import Versioned
 from gd2raft.core.paths import upwards
 from gd2raft.core.records import FIRST_FEATURE_LEVEL as FIRST_FEATURE_LEVEL
@@ -60,6 +59,7 @@ from gd2raft.core.records import ThinArbiter as ThinArbiter
 from gd2raft.core.records import Volume as Volume
 from gd2raft.core.records import VolumeState as VolumeState
 from gd2raft.core.records import VolumeType as VolumeType
+from gd2raft.core.unknown_fields import with_unknown_keys
 from gd2raft.core.volumes.peer_bricks import NO_BRICKS, BrickIndex
 from gd2raft.core.volumes.peer_bricks import PeerBricks as PeerBricks
 

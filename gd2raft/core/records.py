@@ -70,7 +70,7 @@ class Cluster(Record, frozen=True, kw_only=True, omit_defaults=True):
     `raised_from` is the level before the first upgrade that release 1.4.0 or later finished, or 0.
     `defaults` holds the defaults of pool options that were stored when the pool was created
     (core/pool/new_pool.py). Unlike options that were set, they remain after a reset.
-    `had_old_hash` means that a peer has had the old name hash of ARM (core/volumes/name_search.py).
+    `had_old_hash` means that a peer has had the old name hash of ARM (core/options/name_search.py).
     `clients` is the pool's list of clients. Unless the pool is `closed`, the list also has `*`
     (core/security/client_lists.py).
     """
@@ -200,7 +200,7 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
         is empty if the user chose the directory.
     host: The peer name with which the brick was created, or "" for the peer's own host name.
     tls: Overrides the volume's options while it switches TLS (core/security/volume_tls.py).
-    epoch: Rises when a command replaces the brick's contents (core/volumes/generations.py).
+    epoch: Rises when a command replaces the brick's contents (core/restored_bricks/generations.py).
     valid_from: Generations of earlier epochs are void, because the set was restored since.
     alias: The name under which the brick is served if not its path (commands/brick_aliases.py).
     """
@@ -313,7 +313,7 @@ class Volume(Record, frozen=True, kw_only=True, omit_defaults=True, gc=False):
     rehashed: bool = False
     # The number of new graphs that clients were given to refresh their layouts (stale_layouts.py).
     graph_number: int = 0
-    # The volume was created with the defaults of core/volumes/protections.py, or upgraded to them.
+    # The volume was created with the defaults of core/options/protections.py, or upgraded to them.
     safe_defaults: bool = False
 
     def pending_name(self, brick: Brick) -> str:

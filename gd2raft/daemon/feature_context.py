@@ -12,7 +12,7 @@ from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Request
 from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.volumes.volume_services import VolumeService
-from gd2raft.daemon.admission.gate import Gate
+from gd2raft.daemon.admission.intake import Intake
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
@@ -22,7 +22,7 @@ from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountPlace
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.rest.v1.health import Health
 from gd2raft.store.interface import Store
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
@@ -59,8 +59,8 @@ class DaemonFeatureContext:
         self._gluster = gluster
         self._queries = queries
 
-    def connect_gate(self, gate: Gate) -> None:
-        self._gate = gate
+    def connect_intake(self, intake: Intake) -> None:
+        self._intake = intake
 
     def connect_monitoring(
         self,
@@ -145,7 +145,7 @@ class DaemonFeatureContext:
         *,
         expect: tuple[Expect, ...] = (),
     ) -> list[str]:
-        return await self._gate.run_own(command, request, timeout_s, consent, expect)
+        return await self._intake.run_own(command, request, timeout_s, consent, expect)
 
     async def query_peers(
         self,

@@ -19,9 +19,10 @@ from gd2raft.core.extensions import load_all
 from gd2raft.core.follow_ups import followed
 from gd2raft.core.guards import holdings
 from gd2raft.core.monitoring import feature_checks
+from gd2raft.core.options import own_options
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
-from gd2raft.core.volumes import known_damage, own_options
+from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.daemon.admission import free_space, last_copies
 from gd2raft.daemon.admission.guards import guarded

@@ -16,6 +16,7 @@ from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
+from gd2raft.core.options.options import OptionTable
 from gd2raft.core.plan import (
     REGAIN_QUORUM,
     Failed,
@@ -27,8 +28,9 @@ from gd2raft.core.plan import (
 )
 from gd2raft.core.security import export_secrets
 from gd2raft.core.security.volume_authority import Authority
-from gd2raft.core.volumes.options import OptionTable
-from gd2raft.daemon.admission.gate import Gate
+from gd2raft.core.transactions.request_context import RequestContext
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
+from gd2raft.daemon.admission.intake import Intake
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -46,7 +48,7 @@ from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.process import installed
-from gd2raft.rest.backend import BrickFacts, Compacted, PeerReports, RequestContext, SizeInfo, Watch
+from gd2raft.rest.backend import Compacted, PeerReports, Watch
 from gd2raft.rest.recovery_backend import Recovery
 from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
@@ -76,7 +78,7 @@ class DaemonApi:
         gluster: Reconciler,
         queries: VolumeQueries,
         admission: AdmissionRunner,
-        gate: Gate,
+        intake: Intake,
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
@@ -90,7 +92,7 @@ class DaemonApi:
         self._peers = peers
         self._gluster = gluster
         self._admission = admission
-        self._gate = gate
+        self._intake = intake
         self._machine = machine
         self._tokens = tokens
         self._registry = registry
@@ -254,7 +256,7 @@ class DaemonApi:
         self._pool.member.require_one_history()
         await self._pool.member.old_pool.require_converted()
         await self._follow_earlier_attempt(context)
-        return await self._gate.run(command, request, context)
+        return await self._intake.run(command, request, context)
 
     async def _follow_earlier_attempt(self, context: RequestContext) -> None:
         """Wait if the request's command is walking a brick. Admission must not refuse it now."""

@@ -19,10 +19,10 @@ from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
 from gd2raft.core.guards.consent import Consent, Verdict, judge, kinds_of, settle, tokens_of
 from gd2raft.core.guards.effects import Effect, volume_name
+from gd2raft.core.options.options import OptionTable
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
-from gd2raft.core.transactions import effects
+from gd2raft.core.transactions import plan_preview
 from gd2raft.core.transactions.simulation import SimulatedState, view_after
-from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.guards import all_effects
 from gd2raft.daemon.admission.runner import AdmissionRunner, MissingFact
 from gd2raft.daemon.registry import Registry
@@ -72,10 +72,10 @@ class DaemonSimulation:
 
     async def run(
         self, name: str, request: Request, consent: Consent, *, will_ask: bool = False
-    ) -> effects.Preview:
+    ) -> plan_preview.Preview:
         view = self.view
         plan, facts, verdict = await self._examine(name, request, consent, will_ask)
-        preview = effects.preview(view, name, plan, effects_of(view.glance, plan))
+        preview = plan_preview.preview(view, name, plan, effects_of(view.glance, plan))
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
         self.state.carry_out(plan, facts)

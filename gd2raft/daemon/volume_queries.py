@@ -17,10 +17,18 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.brick_facts import BrickFacts
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_report, client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import (
+    AnyQuery,
+    DiskQuery,
+    PeerQuery,
+    Query,
+    QueryFailed,
+    VolumeAction,
+)
 from gd2raft.gluster.evidence import brick_disks, brick_listing
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.healing.marking import REPLICA_ROOT
@@ -30,8 +38,7 @@ from gd2raft.peers.relayed_queries import RELAY, Branches, Question, Relayed, as
 from gd2raft.process.disk_calls import DiskHangs
 from gd2raft.process.disk_errors import FAILURES
 from gd2raft.queries import built_in
-from gd2raft.queries.kind import UNSUPPORTED
-from gd2raft.rest.backend import Answered, BrickFacts
+from gd2raft.queries.kind import UNSUPPORTED, Answered
 from gd2raft.rpc import errors, methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
@@ -80,10 +87,9 @@ class VolumeQueries:
                 partial(volfile_delivery.answer, gluster, self._wait_revision),
                 members_only=True,
             ),
-            Query.of(
+            VolumeAction.of(
                 built_in.CLIENT_STATEDUMP,
                 partial(client_statedump.answer, gluster),
-                members_only=True,
             ),
         )
 

@@ -10,11 +10,11 @@ from gd2raft.core.follow_ups import FollowUps
 from gd2raft.core.guards.holdings import HoldingSource
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.options.options import Option
 from gd2raft.core.plan import Command
 from gd2raft.core.pool.duties import DutySource
 from gd2raft.core.pool_file import Section
 from gd2raft.core.volumes.known_damage import DamageSource
-from gd2raft.core.volumes.options import Option
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import AnyController
 from gd2raft.extension.rule import Rule

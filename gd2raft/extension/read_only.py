@@ -14,16 +14,16 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from gd2raft.commands import disk_copies, volume_reset, volume_set
-from gd2raft.commands.disk_copies import OPTIMISTIC, DrainedBrick
+from gd2raft.commands.disk_copies import OPTIMISTIC, QuiescedBrick
 from gd2raft.core import model
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import CommandError, Request
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import volfile_delivery, volume_drain
-from gd2raft.gluster.brick_drain import LOCKS_S
+from gd2raft.gluster import volfile_delivery, volume_quiescing
+from gd2raft.gluster.brick_quiescing import LOCKS_S
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.gluster.volume_drain import Coordinator
+from gd2raft.gluster.volume_quiescing import Coordinator
 from gd2raft.tasks import Tasks
 
 READ_ONLY = "features.read-only"
@@ -50,7 +50,7 @@ class Holds:
         """Return a warning if the writers cannot be held up. The command continues anyway."""
         context = self._context
         volume = context.view().volume(name)
-        if volume is None or not disk_copies.needs_drain(volume) or name in self._holds:
+        if volume is None or not disk_copies.needs_quiescing(volume) or name in self._holds:
             return []
         if truth(volume.options.get(READ_ONLY, "off")):
             return []
@@ -58,7 +58,7 @@ class Holds:
         self._holds[name] = hold
         try:
             if not disk_copies.marks_all_changes(volume):
-                await volume_drain.mark_all_changes(context, volume, COMMAND_S)
+                await volume_quiescing.mark_all_changes(context, volume, COMMAND_S)
             async with asyncio.timeout(SETTLE_S):
                 await hold.coordinator.order_all("hold")
                 await hold.coordinator.settle("lock")
@@ -100,13 +100,13 @@ class Holds:
             change = volume_set.VolumeSet(volume=volume.name, options={OPTIMISTIC: value})
             await self._context.run_command(volume_set.COMMAND.name, change, COMMAND_S)
 
-    def _reachable_sets(self, volume: model.Volume) -> list[list[DrainedBrick]]:
+    def _reachable_sets(self, volume: model.Volume) -> list[list[QuiescedBrick]]:
         online = self._context.online()
         key = uuid.uuid4().hex
         sets = []
         for subvol in volume.subvols:
             bricks = (brick for brick in subvol.bricks if brick.peer_id in online)
-            sets.append([DrainedBrick(brick.peer_id, f"{key}/{brick.id}") for brick in bricks])
+            sets.append([QuiescedBrick(brick.peer_id, f"{key}/{brick.id}") for brick in bricks])
         return sets
 
 

@@ -21,7 +21,7 @@ class Caller(msgspec.Struct, frozen=True, kw_only=True):
     """The circumstances of a check. `began` is the event loop's time at which the checks began.
 
     `later` shows the state as the plan would leave it. A rule should not wait in a preview, nor for
-    a harm to pass that `consent` covers. The gate decides everything else about consent.
+    a harm to pass that `consent` covers. The intake decides everything else about consent.
     """
 
     later: model.View

@@ -11,7 +11,7 @@ import sys
 from collections.abc import AsyncIterator, Mapping
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import tls_files
 from gd2raft.sunrpc import brick_locks

@@ -13,9 +13,9 @@ import msgspec
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.volumes import free_space
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.process import ProcessManager
 from gd2raft.process.disk_calls import DISKS
-from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 DISK_TIMEOUT_S = 2.0
 RESERVE, DEFAULT_RESERVE = free_space.RESERVE

@@ -1,6 +1,6 @@
 """The built-in queries. Features add theirs through `Feature.queries`."""
 
-from gd2raft.gluster import brick_drain
+from gd2raft.gluster import brick_quiescing
 from gd2raft.gluster.diagnostics import (
     bricks,
     clear_locks,
@@ -11,7 +11,7 @@ from gd2raft.gluster.diagnostics import (
     services,
     statedump,
 )
-from gd2raft.gluster.diagnostics.query import AnyQuery, Query
+from gd2raft.gluster.diagnostics.query import AnyQuery, Query, VolumeAction
 from gd2raft.gluster.evidence import (
     brick_ports,
     brick_reports,
@@ -32,16 +32,16 @@ QUERIES: tuple[AnyQuery, ...] = (
     Query.of(built_in.TOP, bricks.top),
     Query.of(built_in.HEAL_COUNT, self_heal.count, relayed=True),
     Query.of(built_in.HEAL_MARKS, heal_marks.read),
-    Query.of(built_in.HEAL_LAUNCH, self_heal.launch, members_only=True),
+    VolumeAction.of(built_in.HEAL_LAUNCH, self_heal.launch),
     Query.of(built_in.HEAL_STATISTICS, self_heal.statistics),
     Query.of(built_in.HEAL_INFO, glfsheal.info),
-    Query.of(built_in.HEAL_SETTLE, glfsheal.settle, members_only=True),
+    VolumeAction.of(built_in.HEAL_SETTLE, glfsheal.settle),
     Query.of(built_in.MODIFIED, modified.times),
     Query.of(built_in.SERVICES, services.status),
-    Query.of(built_in.STATEDUMP, statedump.dump, members_only=True),
-    Query.of(built_in.CLEAR_LOCKS, clear_locks.clear, members_only=True),
-    Query.of(built_in.ROTATE_LOGS, rotate_logs.rotate, members_only=True),
+    VolumeAction.of(built_in.STATEDUMP, statedump.dump),
+    VolumeAction.of(built_in.CLEAR_LOCKS, clear_locks.clear),
+    VolumeAction.of(built_in.ROTATE_LOGS, rotate_logs.rotate),
     open_files.QUERY,
     xlators.MISSING,
-    brick_drain.QUERY,
+    brick_quiescing.QUERY,
 )

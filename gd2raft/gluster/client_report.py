@@ -19,7 +19,7 @@ async def answer(gluster: Reconciler, context: FeatureContext, wanted: Wanted) -
     def is_wanted(volume: str) -> bool:
         return wanted.volume in ("", volume)
 
-    refusals = [each for each in gluster.volfiles.gate.refusals() if is_wanted(each.volume)]
+    refusals = [each for each in gluster.volfiles.screening.refusals() if is_wanted(each.volume)]
     if not wanted.mounts:
         return Report(refusals=refusals)
     holders = [holder for holder in _holders(gluster) if is_wanted(holder.volume)]

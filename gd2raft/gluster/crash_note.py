@@ -6,8 +6,8 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_survey import started_volumes
-from gd2raft.core.volumes.generations import Ended
+from gd2raft.core.copies.brick_survey import started_volumes
+from gd2raft.core.restored_bricks.generations import Ended
 
 FILE = "check-after-crash.json"
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")

@@ -17,10 +17,10 @@ import structlog
 import gd2volgen
 from gd2raft.commands.disk_copies import RESTORE_BRICK
 from gd2raft.core import model, users
+from gd2raft.core.copies.heal_sets import healed_on
 from gd2raft.core.kv import Versioned
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.transactions.phases import Leftover
-from gd2raft.core.volumes.heal_sets import healed_on
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import multiplexing
 from gd2raft.gluster.attacher import can_attach
 from gd2raft.gluster.rebalance.tracker import Rebalances

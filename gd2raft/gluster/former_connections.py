@@ -19,11 +19,11 @@ import msgspec
 import structlog
 
 from gd2raft.core import model
+from gd2raft.core.options.client_addresses import SSL_ALLOW
 from gd2raft.core.security import former_peers, volume_authority
 from gd2raft.core.security.peer_access import is_squashed
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.core.security.volume_tls import PEER_NAMES
-from gd2raft.core.volumes.client_addresses import SSL_ALLOW
 from gd2raft.durable_files import write_durably
 
 FILE = "former-connections.json"

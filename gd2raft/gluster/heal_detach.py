@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 
 from gd2raft.core import model
-from gd2raft.core.volumes.heal_sets import healed_on
+from gd2raft.core.copies.heal_sets import healed_on
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
 
 PATIENCE_S = 3.0

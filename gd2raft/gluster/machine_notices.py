@@ -23,10 +23,10 @@ from gd2raft.core.monitoring.machine.codes import (
     TLS_UNUSABLE,
 )
 from gd2raft.core.monitoring.observations import Notice
+from gd2raft.core.options import option_conflicts
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.own_bricks import rejected_peers
 from gd2raft.core.security.volume_tls import running
-from gd2raft.core.volumes import option_conflicts
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.devices import durable_names
 from gd2raft.gluster import exposed_mounts, hooks, tls_files

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies.heal_sources import Found, Marks, Version
 from gd2raft.core.findings import brick_name
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import suspect_copies
-from gd2raft.core.volumes.heal_sources import Found, Marks, Version
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.queries.kind import Sender
 from gd2raft.tasks import loop_time
@@ -95,7 +95,7 @@ class MarksSearch:
 
         parts = await asyncio.gather(*map(of_peer, sorted({brick.peer_id for brick in chosen})))
         found = {brick: marks for part in parts for brick, marks in part.items()}
-        stale = {brick.id for brick, _ in suspect_copies.of_volume(self.view(), self.volume)}
+        stale = {brick.id for brick, _ in restored_copies.of_volume(self.view(), self.volume)}
         return found | dict.fromkeys(stale & found.keys(), Marks(lost=True, stale=True))
 
 

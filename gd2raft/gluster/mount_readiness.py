@@ -14,7 +14,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, port_of
-from gd2raft.core.volumes.availability import mountable
+from gd2raft.core.copies.availability import mountable
 from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError

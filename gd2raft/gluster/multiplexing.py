@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from fnmatch import fnmatchcase
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_effects import BRICKS_PER_PROCESS, MULTIPLEX
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import default_of
+from gd2raft.core.options.ineffective_options import BRICKS_PER_PROCESS, MULTIPLEX
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import default_of
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.process import Sharing
 from gd2volgen.tables import option_table

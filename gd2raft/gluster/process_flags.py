@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_effects import GLOBAL_THREADING, LOCALTIME
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.ineffective_options import GLOBAL_THREADING, LOCALTIME
+from gd2raft.core.options.option_values import truth
 from gd2raft.process import BrickSpec, ServiceSpec
 
 LOG_LEVEL = "cluster.daemon-log-level"

@@ -18,7 +18,7 @@ from gd2raft.core.changes import Changes
 from gd2raft.core.volumes.stored_format import is_on
 from gd2raft.gluster import heal_detach, volume_clients
 from gd2raft.gluster.attacher import Attacher
-from gd2raft.gluster.client_gate import MayMean
+from gd2raft.gluster.client_screening import MayMean
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.process_flags import with_flags

@@ -6,10 +6,10 @@ The rule is `availability.awaited_by_move`. This module gathers its evidence.
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability, stored_evidence
+from gd2raft.core.copies.rating import Fault, Unconfirmed, copies_of, without_damage
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.bricks.codes import DISK_FAILED
-from gd2raft.core.volumes import availability, stored_evidence
-from gd2raft.core.volumes.rating import Fault, Unconfirmed, copies_of, without_damage
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_ports
 from gd2raft.gluster.survey import Surveyor

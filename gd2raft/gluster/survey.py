@@ -16,17 +16,16 @@ from msgspec.structs import replace
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
+from gd2raft.core.copies import brick_survey
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import BrickReport, Survey
+from gd2raft.core.copies.rating import Fault, Unconfirmed
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import brick_survey
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport, Survey
-from gd2raft.core.volumes.rating import Fault, Unconfirmed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.brick_reports import BRICK_COPIES, Subvolumes
 from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES, VolumeReports, Zone
 from gd2raft.gluster.marks_search import MarksSearch, Page
 from gd2raft.queries.kind import Answered, Sender
-from gd2raft.rest.call import Call
 from gd2raft.tasks import loop_time
 
 QUERY_S = 12.0
@@ -51,12 +50,6 @@ class Surveyor(NamedTuple):
     sender: Sender
     voters: Sequence[str]
     first_fault: bool = False
-
-    @classmethod
-    def of_call(cls, call: Call, *, first_fault: bool = False) -> Surveyor:
-        return cls(
-            call.view, call.api.online, call, call.api.cluster_status()["voters"], first_fault
-        )
 
     @classmethod
     def of_daemon(cls, context: FeatureContext, *, first_fault: bool = False) -> Surveyor:

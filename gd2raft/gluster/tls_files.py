@@ -13,8 +13,8 @@ from pathlib import Path
 lazy from cryptography import x509
 
 from gd2raft.core import model
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.security import volume_authority
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.process import installed
 from gd2raft.rpc.link import key_digest
 

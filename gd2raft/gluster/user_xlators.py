@@ -3,7 +3,7 @@
 import os
 from collections.abc import Iterable
 
-from gd2raft.core.volumes.options import user_xlators
+from gd2raft.core.options.options import user_xlators
 from gd2raft.process import installed
 
 

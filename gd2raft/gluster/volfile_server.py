@@ -20,11 +20,12 @@ from gd2raft.certificates import volume_tls
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
+from gd2raft.core.copies.heal_sets import healed_on
+from gd2raft.core.options import heal_tuning
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.security import client_lists, exposure, peer_access, removed_acls, whole_mounts
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import heal_tuning, jobs
-from gd2raft.core.volumes.heal_sets import healed_on
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import (
     caller_version,
@@ -34,7 +35,7 @@ from gd2raft.gluster import (
     subdirectory_mounts,
 )
 from gd2raft.gluster.brick_names import BrickNames
-from gd2raft.gluster.client_gate import ClientGate, MayMean
+from gd2raft.gluster.client_screening import ClientScreening, MayMean
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance.migrating_mounts import MigratingMounts
@@ -96,7 +97,7 @@ class VolfileServer:
         self._switching = SwitchingMounts(membership, refresh)
         self._migrating = MigratingMounts(membership, refresh)
         self.names = BrickNames(membership)
-        self.gate = ClientGate(membership, may_mean)
+        self.screening = ClientScreening(membership, may_mean)
         self.reloads: dict[str, int] = {}
         """A number for a comment in a brick's volfile, by path. A brick ignores an equal volfile."""
         self.before_port: Callable[[str], Awaitable[None]] | None = None
@@ -109,7 +110,7 @@ class VolfileServer:
     async def getspec(self, request: GetspecRequest) -> GetspecReply | None:
         """Return the requested volfile, or None if there is none for this caller.
 
-        Remote machines only get client volfiles, if client_gate.py permits it. The volfiles of bricks and services contain
+        Remote machines only get client volfiles, if client_screening.py permits it. The volfiles of bricks and services contain
         passwords and are served only to local processes.
         """
         reply = await self._volfile(request)
@@ -166,7 +167,7 @@ class VolfileServer:
 
     async def _withholds_feature(self, request: GetspecRequest, key: str) -> bool:
         if (volume := self._features.volume_of(key)) is not None:
-            return not await self.gate.serves(volume, request.connection)
+            return not await self.screening.serves(volume, request.connection)
         return not client_lists.is_known(self._membership.view(), request.connection.peer_host)
 
     def _partial_reply(self, key: str) -> GetspecReply | None:
@@ -183,7 +184,7 @@ class VolfileServer:
         volume = self._membership.view().volume(volume_of(key))
         if volume is None:
             return None
-        if not await self.gate.serves(volume, request.connection):
+        if not await self.screening.serves(volume, request.connection):
             return REFUSED
         # The volume may have changed while host names were being resolved.
         if (volume := self._membership.view().volume(volume.name)) is None:
@@ -327,7 +328,7 @@ class VolfileServer:
     async def await_port(self, brick: str, connection: ConnectionInfo) -> None:
         """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""
         path = self.names.path_of(brick)
-        await self.gate.asked_for_port(path, connection)
+        await self.screening.asked_for_port(path, connection)
         if self._processes.status(path).state == "starting":
             await self._processes.settled([path], SIGN_IN_S)
         if self.before_port is not None:

@@ -9,8 +9,8 @@ from pathlib import Path
 import gd2volgen
 from gd2raft.certificates import volume_tls
 from gd2raft.core import model
+from gd2raft.core.options import own_bricks, protections
 from gd2raft.core.security.volume_tls import for_volfiles
-from gd2raft.core.volumes import own_bricks, protections
 from gd2raft.feature_context import FeatureContext
 from gd2volgen.description import BrickDescription, Description, Subvol, ThinArbiter
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
 from gd2raft.core.monitoring.network.reachability import BrickClients, VolumeClients
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.gluster import tls_refusals
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.process import ProcessManager

@@ -16,10 +16,10 @@ import msgspec
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered

@@ -8,8 +8,8 @@ from functools import partial
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.copies.heal_blockers import SELF_HEAL_OPTIONS
+from gd2raft.core.options.option_values import truth
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values

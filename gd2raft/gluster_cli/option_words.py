@@ -8,9 +8,9 @@ import re
 from collections.abc import Callable, Mapping
 
 from gd2raft.core import model
-from gd2raft.core.volumes import option_values, options
-from gd2raft.core.volumes.option_values import ValueRefused, truth
-from gd2raft.core.volumes.options import Option
+from gd2raft.core.options import option_values, options
+from gd2raft.core.options.option_values import ValueRefused, truth
+from gd2raft.core.options.options import Option
 
 INVALID = "Error, Validation Failed"
 USE_BITROT = {

@@ -10,11 +10,11 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.options import options, tcp_timeouts
 from gd2raft.core.plan import CommandError
 from gd2raft.core.security import client_lists, rest_options
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN, shown_options
-from gd2raft.core.volumes import options, tcp_timeouts
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import GlusterCall, Refusal

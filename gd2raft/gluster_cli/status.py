@@ -7,9 +7,9 @@ from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies.heal_blockers import SELF_HEAL_OPTIONS
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_services import SELF_HEAL, VolumeService
 from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, GlusterCall, Refusal

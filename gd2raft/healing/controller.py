@@ -16,8 +16,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.volumes import heal_blockers, heal_progress, known_damage
-from gd2raft.core.volumes.heal_progress import Progress, StuckFiles
+from gd2raft.core.copies import heal_blockers, heal_progress
+from gd2raft.core.copies.heal_progress import Progress, StuckFiles
+from gd2raft.core.volumes import known_damage
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing import (
     fragment_times,

@@ -24,7 +24,7 @@ from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import Query, VolumeAction
 from gd2raft.gluster.fragments import on_disk
 from gd2raft.healing import assistance
 from gd2raft.sunrpc.brick_access import Lock, Times
@@ -172,4 +172,4 @@ async def _raise(context: FeatureContext, volume: model.Volume, wanted: Alignmen
 
 
 READ = Query("fragment-times", _read, arguments=Wanted, members_only=True)
-RAISE = Query("raise-fragment-times", _raise, arguments=Alignments, members_only=True)
+RAISE = VolumeAction("raise-fragment-times", _raise, arguments=Alignments)

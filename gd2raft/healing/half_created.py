@@ -23,7 +23,7 @@ from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import VolumeAction
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
@@ -109,4 +109,4 @@ def _remove_from(brick: str, names: list[Deleted], started_at: float) -> Iterato
             yield each
 
 
-REMOVE = Query("remove-half-created", _remove, arguments=Deletions, members_only=True)
+REMOVE = VolumeAction("remove-half-created", _remove, arguments=Deletions)

@@ -8,14 +8,18 @@ import msgspec
 
 from gd2raft.brick import heal_index, marks, pending_marks
 from gd2raft.core import model
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import GRANULAR_HEAL
 from gd2raft.core.volumes.brick_layout import is_internal
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import GRANULAR_HEAL
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
-from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import (
+    DiskAction,
+    QueryFailed,
+    VolumeAction,
+)
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
@@ -138,6 +142,6 @@ async def _mark_sources(context: FeatureContext, volume: model.Volume, wanted: L
     return Sources(marked)
 
 
-UNRECORDED = Query("mark-unrecorded-names", _mark_sources, arguments=Lacking, members_only=True)
-DIRTY_ROOT = Query("dirty-root", _mark_dirty, arguments=Sources, members_only=True)
-REPLICA_ROOT = DiskQuery("brick-mark", _mark_replica, Marking)
+UNRECORDED = VolumeAction("mark-unrecorded-names", _mark_sources, arguments=Lacking)
+DIRTY_ROOT = VolumeAction("dirty-root", _mark_dirty, arguments=Sources)
+REPLICA_ROOT = DiskAction("brick-mark", _mark_replica, Marking)

@@ -24,8 +24,8 @@ from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
-from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.gluster.diagnostics.query import Query, VolumeAction
+from gd2raft.gluster.restored_bricks.exchange import AskPeer
 from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
@@ -229,4 +229,4 @@ async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returni
 
 
 WRITTEN = Query("files-being-written", _written, arguments=Returning, members_only=True)
-ACCUSE = Query("record-missed-writes", _accuse, arguments=Returning, members_only=True)
+ACCUSE = VolumeAction("record-missed-writes", _accuse, arguments=Returning)

@@ -22,9 +22,9 @@ import structlog
 from gd2raft.brick import marks, pending_marks
 from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.copies.entries import DIRTY
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext

@@ -6,7 +6,7 @@ import contextlib
 from gd2raft.core import model
 from gd2raft.core.volumes import second_set
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.gluster.restored_bricks.exchange import AskPeer
 from gd2raft.healing import missed_writes, new_replicas, shard_directories
 
 RECORD_S = 8.0

@@ -16,14 +16,14 @@ import msgspec
 from gd2raft.brick import marks
 from gd2raft.brick.tree import GFID, directory_link
 from gd2raft.core import model
-from gd2raft.core.volumes import new_copies
+from gd2raft.core.copies import new_copies
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_paths import REMOVE_ME_GFID, ROOT_GFID, SHARDS_GFID
 from gd2raft.durable_files import sync_directory
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed, VolumeAction
 from gd2raft.healing import assistance, marking
 from gd2raft.process.disk_calls import DISKS
 
@@ -128,4 +128,4 @@ async def accuse(
             await link.add_to_counters(gfid, counters, wide=is_dispersed)
 
 
-MARK = Query("mark-shard-directories", _mark, arguments=Lacking, members_only=True)
+MARK = VolumeAction("mark-shard-directories", _mark, arguments=Lacking)

@@ -10,8 +10,8 @@ from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.brick.tree import GFID, Tree, gfid_of
 from gd2raft.core import model
 from gd2raft.core.copies.entries import readable, shard_of
+from gd2raft.core.copies.heal_progress import Listed, Progress, Reading, StuckFiles
 from gd2raft.core.volumes.brick_layout import INDEX
-from gd2raft.core.volumes.heal_progress import Listed, Progress, Reading, StuckFiles
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.core.wording import some
 

@@ -14,7 +14,7 @@ from gd2raft import mount_table
 from gd2raft.brick import heal_index
 from gd2raft.brick.tree import attribute
 from gd2raft.core import model
-from gd2raft.core.volumes.heal_progress import Progress
+from gd2raft.core.copies.heal_progress import Progress
 from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.healing import assistance

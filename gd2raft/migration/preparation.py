@@ -16,8 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 from gd2raft.brick.tree import is_hidden
+from gd2raft.core.options.option_values import integer, truth
 from gd2raft.core.volumes.jobs import How
-from gd2raft.core.volumes.option_values import integer, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.migration import holes, layouts, link_files, posix_locks
 from gd2raft.migration.connection import (

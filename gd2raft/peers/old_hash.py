@@ -1,6 +1,6 @@
 """Records in the pool that this peer's GlusterFS has the old name hash of ARM.
 
-The record outlasts the peer and its upgrade (core/volumes/name_search.py).
+The record outlasts the peer and its upgrade (core/options/name_search.py).
 """
 
 import asyncio

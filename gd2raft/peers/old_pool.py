@@ -4,7 +4,7 @@ Such a pool may still have daemons of a release before 1.4, which cannot work wi
 of them answers, this daemon refuses commands and steps, and neither starts nor stops a brick. It
 still stores the log and answers pings, so the others keep their quorums, and it can be downgraded.
 
-As soon as none answers, the state is converted (see gd2raft/migrations), even if the upgrade is held.
+As soon as none answers, the state is converted (see gd2raft/conversions), even if the upgrade is held.
 Offline peers are not awaited. Their messages are refused afterwards, until they are upgraded.
 """
 

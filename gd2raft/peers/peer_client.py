@@ -16,7 +16,7 @@ from gd2raft.core.plan import CommandError
 from gd2raft.core.transactions.phases import DISK_HANGS, StepOutcome, StepProblem
 from gd2raft.core.volumes import jobs
 from gd2raft.membership import Membership
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import (

@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Iterable, Sequence
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, ip_address, is_loopback, join_address, port_of
 from gd2raft.core.monitoring.network.reachability import find_brick, thin_arbiter_of
-from gd2raft.core.volumes.option_values import integer
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.core.options.option_values import integer
+from gd2raft.core.options.options import ADDRESS_FAMILY
 from gd2raft.membership import Membership
 from gd2raft.peers.joining.service_detection import REST_OF_OURS, who_answers
 from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names

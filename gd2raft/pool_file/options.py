@@ -12,12 +12,12 @@ from gd2raft.commands.option_checks import unmasked
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet, check_group, group_options
 from gd2raft.core import model
+from gd2raft.core.options import idle_options, option_values, options, tcp_timeouts
+from gd2raft.core.options.ineffective_options import SHARD, UNSHARDED
 from gd2raft.core.plan import NotFound, View
 from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
 from gd2raft.core.security import volume_tls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import idle_options, option_values, options, tcp_timeouts
-from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
 Options = dict[str, str | None]
 """None resets an option to its default."""

@@ -11,10 +11,10 @@ from typing import Any
 from msgspec import inspect
 
 from gd2raft.core.list_limits import ITEMS_MAX, SECTION_ITEMS_MAX, limit_of, too_many
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool_file import Invalid, Location
 from gd2raft.core.storage.sizes import SIZE_MAX, UNITS, bytes_of
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import closest
 
 SCALAR, LIST, MAPPING = "a single value", "a list", "a mapping of keys to values"

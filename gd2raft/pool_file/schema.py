@@ -4,7 +4,7 @@ from typing import Any
 
 from msgspec import inspect
 
-from gd2raft.core.volumes.option_values import FALSE_WORDS, TRUE_WORDS
+from gd2raft.core.options.option_values import FALSE_WORDS, TRUE_WORDS
 from gd2raft.pool_file.parsing import alternatives
 
 Json = dict[str, Any]

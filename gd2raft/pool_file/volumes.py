@@ -13,6 +13,9 @@ from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates
 from gd2raft.core import model
+from gd2raft.core.copies import availability
+from gd2raft.core.options import root_owner
+from gd2raft.core.options.client_addresses import ALLOW
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import (
     Action,
@@ -26,8 +29,6 @@ from gd2raft.core.pool_file import (
 )
 from gd2raft.core.security import client_lists
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import availability, root_owner
-from gd2raft.core.volumes.client_addresses import ALLOW
 from gd2raft.pool_file import bricks, options, sizes
 from gd2raft.pool_file.devices import tag_pairs
 from gd2raft.pool_file.options import Given, Options

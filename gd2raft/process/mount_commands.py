@@ -8,7 +8,7 @@ appends the mount point. This module runs nothing.
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from gd2raft.core.volumes.protections import HIDE_META
+from gd2raft.core.options.protections import HIDE_META
 from gd2raft.mount_table import Mount
 from gd2raft.process import installed
 

@@ -8,8 +8,8 @@ from typing import Annotated, Any, Literal, NotRequired, TypedDict
 
 import msgspec
 
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.monitoring.clients import client_reports, throughput
-from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.queries.kind import QueryKind
 
 Details = dict[str, Any]

@@ -10,19 +10,21 @@ from typing import Any, Protocol
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.guards.consent import NONE, Consent
-from gd2raft.core.kv import Event, Expect
+from gd2raft.core.guards.consent import Consent
+from gd2raft.core.kv import Event
 from gd2raft.core.monitoring.network.reachability import Probes
+from gd2raft.core.options.options import OptionTable
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool.links import Survey
 from gd2raft.core.pool_file import Section
 from gd2raft.core.security.volume_authority import Authority
-from gd2raft.core.transactions.effects import Preview
+from gd2raft.core.transactions.plan_preview import Preview
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.options import OptionTable
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.core.volumes.volume_services import VolumeService
-from gd2raft.queries.kind import Answered as Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.rest.recovery_backend import Recovery
 
 Builtins = Mapping[str, Any]
@@ -33,32 +35,6 @@ class Compacted(CommandError):
 
     http = 410
     code = "compacted"
-
-
-class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
-    """The user and the request parameters with which a command runs.
-
-    `received` is the event loop time at which the request arrived. `timeout_s` is how long the
-    client waits for the response, measured from `received`.
-
-    `expect` comes from If-Match. It lists keys that must still have the given revisions each time
-    the command is planned. Otherwise the engine raises plan.Moved.
-
-    If `shows_warnings` is False, the response does not wait for checks that can only add a warning.
-    """
-
-    request_id: str
-    user: str
-    timeout_s: float
-    received: float
-    idempotency_key: str = ""
-    expect: tuple[Expect, ...] = ()
-    shows_warnings: bool = True
-    consent: Consent = NONE
-    shows_progress: bool = False
-    """The client repeats its request while the command walks a brick, so it is answered early."""
-    address: str = ""
-    """Where the request came from, for the audit trail."""
 
 
 class Done(Protocol):
@@ -75,34 +51,6 @@ class Done(Protocol):
 
     @property
     def warnings(self) -> Sequence[str]: ...
-
-
-class SizeInfo(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Sizes in bytes."""
-
-    capacity: int = 0
-    used: int = 0
-    free: int = 0
-
-
-class BrickFacts(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The status of a brick, as reported by its peer.
-
-    The defaults describe a brick whose peer is unreachable, which is treated as offline. `error`
-    explains why a brick is offline.
-    """
-
-    online: bool = False
-    pid: int = 0
-    port: int = 0
-    fs_type: str = ""
-    mount_opts: str = ""
-    device: str = ""
-    size: SizeInfo = SizeInfo()
-    error: str = ""
-    inodes: int = 0
-    inodes_free: int = 0
-    block_size: int = 0
 
 
 class PeerReports(msgspec.Struct, frozen=True, kw_only=True):

@@ -10,9 +10,10 @@ from gd2raft.core.kv import Expect
 from gd2raft.core.plan import BadExtension, Command, CommandError, Moved, NotFound, Refused
 from gd2raft.core.storage import devices as device_records
 from gd2raft.core.transactions import walks
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.core.volumes import jobs as records
 from gd2raft.rest import body, consent, schemas
-from gd2raft.rest.backend import Done, RequestContext
+from gd2raft.rest.backend import Done
 from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.dry_run import DRY_RUN, is_dry_run
 from gd2raft.rest.reply import Reply

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core.plan import Refused
-from gd2raft.core.transactions.effects import Preview
+from gd2raft.core.transactions.plan_preview import Preview
 from gd2raft.rest import body
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply

@@ -8,7 +8,7 @@ from typing import Any, cast
 import msgspec
 
 from gd2raft.core.list_limits import ITEMS_MAX
-from gd2raft.core.transactions.effects import Preview
+from gd2raft.core.transactions.plan_preview import Preview
 from gd2raft.rest.body import INTEGER_DIGITS_MAX
 from gd2raft.rest.dry_run import DRY_RUN
 from gd2raft.rest.reply import JSON_TYPE

@@ -9,14 +9,14 @@ from typing import Any, Literal, cast
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.copies.availability import usable
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.peer_usage import Usage
 from gd2raft.core.volumes import mount_lines
-from gd2raft.core.volumes.availability import usable
-from gd2raft.rest.backend import BrickFacts, SizeInfo
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 
 VolumeTypeName = Literal["Distribute", "Replicate", "Disperse", "Dist-Replicate", "Dist-Disperse"]
 

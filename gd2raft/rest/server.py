@@ -22,6 +22,7 @@ from gd2raft.core.kv import Event
 from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailable
 from gd2raft.core.security import link_proof
 from gd2raft.core.security.connection_shares import TurnedAway
+from gd2raft.core.security.link_proof import LINK_TEST_AGENT
 from gd2raft.rest import auth, plain_http
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
@@ -65,8 +66,6 @@ from gd2raft.rest.v1 import (
 )
 from gd2raft.tasks import loop_time
 
-LINK_TEST_AGENT = "gd2raft-link-test"
-"""Other peers send this User-Agent when they test their links. Their pings are not logged."""
 HANDLER_GRACE_S = 5.0
 """How long a handler may run past the client's timeout before it is cancelled.
 

@@ -6,7 +6,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 
 from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
-from gd2raft.core.volumes import options
+from gd2raft.core.options import options
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.process import disk_errors
 from gd2raft.process.disk_calls import DISKS

@@ -1,10 +1,10 @@
 """brick.compare: refuse a brick that enters a set with stale files.
 
-The step compares the bricks page by page (core/volumes/copy_comparison.py) to their last file. It is
+The step compares the bricks page by page (core/copies/copy_comparison.py) to their last file. It is
 a walk (walking.py). Every brick that could be read at the start must be read to the end, so that no
 brick is accepted on a partial look.
 
-The same walk decides whether a rolled-back brick may start (daemon/controllers/reverted_bricks.py).
+The same walk decides whether a restored brick may start (daemon/controllers/restored_bricks).
 
 The volume check cannot do this. It needs the bricks' processes for its locks, and these directories
 have none.
@@ -23,9 +23,9 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
-from gd2raft.core.volumes import content_comparison, copy_comparison
-from gd2raft.core.volumes.content_comparison import BY_TIMES, Depth, Readings, Span
-from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
+from gd2raft.core.copies import content_comparison, copy_comparison
+from gd2raft.core.copies.content_comparison import BY_TIMES, Depth, Readings, Span
+from gd2raft.core.copies.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.healing.marking import REPLICA_ROOT, Marking
 from gd2raft.queries.kind import Sender

@@ -21,10 +21,10 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import brick_lists, misplaced
-from gd2raft.core.volumes.misplaced import Sighting
-from gd2raft.gluster.generations import brick_list_file, search
-from gd2raft.gluster.generations.gate import CONNECT_S, Gate
+from gd2raft.core.restored_bricks import brick_lists, misplaced
+from gd2raft.core.restored_bricks.misplaced import Sighting
+from gd2raft.gluster.restored_bricks import brick_list_file, search
+from gd2raft.gluster.restored_bricks.start_check import CONNECT_S, StartCheck
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths, brick_use
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
@@ -140,8 +140,8 @@ async def adopt(context: StepContext, arguments: AdoptBrick) -> Facts:
             f"brick {name} still runs without its daemon, so {path} can only be a copy of it",
             hint=f"start gd2raft on peer {view.host(brick.peer_id)}, or shut that machine down",
         )
-    gate = features.instance(Gate)
-    if not arguments.accept_loss and await gate.is_outdated(volume, brick, directory):
+    start_check = features.instance(StartCheck)
+    if not arguments.accept_loss and await start_check.is_outdated(volume, brick, directory):
         raise StepFailed(
             f"{path} holds a stale copy of brick {name}, which was written to later",
             hint="name the brick's current directory; if that is lost, "
@@ -155,7 +155,7 @@ async def adopt(context: StepContext, arguments: AdoptBrick) -> Facts:
 
 
 async def vacated(context: StepContext, arguments: HoldBrick) -> Facts:
-    local = context.features.instance(Gate).bricks.at(arguments.path)
+    local = context.features.instance(StartCheck).bricks.at(arguments.path)
     assert local is not None, "the volume is locked"
     if context.features.processes.status(arguments.path).pid:
         name = brick_name(context.view(), local.brick)

@@ -14,13 +14,15 @@ from gd2raft.commands.step_kinds import (
     BrickRedundant,
 )
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers, new_copies, removal
+from gd2raft.core.copies.heal_sources import Found, is_lost, staying
+from gd2raft.core.copies.rating import Unconfirmed
+from gd2raft.core.copies.removal import Need
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import heal_blockers, known_damage, new_copies, removal, suspect_copies
-from gd2raft.core.volumes.heal_sources import Found, is_lost, staying
-from gd2raft.core.volumes.rating import Unconfirmed
-from gd2raft.core.volumes.removal import Need
+from gd2raft.core.volumes import known_damage
 from gd2raft.gluster.evidence.open_files import Inquirer
 from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.healing.passes import hurry
@@ -186,10 +188,10 @@ def _refusal(
         elif brick.id not in found:
             first.append(f"bring back the peer or disk of {where}, which does not respond")
         elif found[brick.id].stale and brick in leaving:
-            trust = suspect_copies.command(view, volume, brick, "trust")
+            trust = restored_copies.command(view, volume, brick, "trust")
             first.append(f"bring a complete copy online, or keep this brick with `{trust}`")
         elif found[brick.id].stale:
-            refill = suspect_copies.command(view, volume, brick, "refill")
+            refill = restored_copies.command(view, volume, brick, "refill")
             first.append(f"{where} holds a stale copy, so run `{refill}`")
         elif is_lost(brick, found) and brick in leaving:
             first.append(f"mount the disk of {where}")

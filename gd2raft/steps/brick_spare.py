@@ -9,9 +9,9 @@ import asyncio
 
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.pool import recovery_advice
-from gd2raft.core.volumes import heal_blockers
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.spare_copies import Awaited
 from gd2raft.healing.passes import hurry

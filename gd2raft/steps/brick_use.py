@@ -26,7 +26,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.paths import overlap
 from gd2raft.core.volumes.brick_layout import INDICES, STAMP
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import RunningBrick, StepFailed, StepRefused
 

@@ -16,7 +16,7 @@ from gd2raft.devices import command_lines
 from gd2raft.devices.run_command import ProvisionFailed, run
 from gd2raft.devices.snapshots import backends, mounting, restore
 from gd2raft.devices.snapshots.backend import Unsuitable, name_of
-from gd2raft.gluster.brick_drain import Drains
+from gd2raft.gluster.brick_quiescing import Quiescers
 from gd2raft.steps import notes
 from gd2raft.steps.step import (
     Facts,
@@ -112,7 +112,7 @@ async def take(context: StepContext, wanted: MakeCopy) -> Facts:
                 pauses.left_s(identity)
         finally:
             paused_s = await pauses.release(identity)
-            paused_s = max(paused_s, await context.features.instance(Drains).end(identity))
+            paused_s = max(paused_s, await context.features.instance(Quiescers).end(identity))
         await backend.settle(note.target)
     return {"location": msgspec.to_builtins(note.target), "pause_ms": round(paused_s * 1000, 1)}
 

@@ -24,7 +24,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import lost_bricks
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.brick_paths import explained, volume_id_of

@@ -27,7 +27,7 @@ from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import free_space
 from gd2raft.devices.manager import Storage
-from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import (
@@ -99,7 +99,7 @@ async def _has_full_brick(volume: model.Volume, peer_id: str) -> bool:
 async def release(context: StepContext, arguments: HoldBrick) -> Facts:
     """Unmount a brick, so that it does not keep using the disk at its device's former place."""
     await context.storage.release(arguments.path)
-    if local := context.features.instance(Gate).bricks.at(arguments.path):
+    if local := context.features.instance(StartCheck).bricks.at(arguments.path):
         local.forget_older_copy()
     return {}
 

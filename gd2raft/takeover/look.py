@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from gd2raft.brick import heal_index
 from gd2raft.config import Config
-from gd2raft.core.volumes.options import is_user_option
+from gd2raft.core.options.options import is_user_option
 from gd2raft.features.georep import takeover as georep
 from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity

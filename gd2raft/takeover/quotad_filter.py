@@ -9,7 +9,7 @@ filter does not depend on gd2raft, which may be uninstalled.
 from pathlib import Path
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.durable_files import write_durably
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.quotad import ALL_VOLUMES, quotad_overflows, quotad_volfile

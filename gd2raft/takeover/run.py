@@ -29,7 +29,7 @@ from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import takeover as limits
 from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
-from gd2raft.gluster.generations import brick_list_file, stamp_file
+from gd2raft.gluster.restored_bricks import brick_list_file, stamp_file
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import Identity, IdentityError, raft_folder
 from gd2raft.peers.joining import takeover_arrival

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.features.snapshot import glusterd_copies
 from gd2raft.features.snapshot import records as stored

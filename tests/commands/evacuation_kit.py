@@ -12,16 +12,16 @@ from devices_kit import GIB, device, spaces
 from pool_kit import Pool, host, peer_id, peer_record
 
 from gd2raft.core import model
+from gd2raft.core.copies import new_copies
+from gd2raft.core.copies.brick_survey import BrickReport, revision_of, started_volumes
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.guards.consent import NONE, Consent, settle
 from gd2raft.core.guards.harms import Concern
 from gd2raft.core.kv import Commit, Expect
 from gd2raft.core.plan import Moved, Plan, delete, make_commit
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.simulation import view_after
-from gd2raft.core.volumes import new_copies
-from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.core.volumes.free_space import Usage
-from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.guards import Guards, all_effects
 from gd2raft.daemon.admission.replica_reachability import NewCopies
@@ -29,7 +29,7 @@ from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.registry import registry
 from gd2raft.extension.rule import Caller
 from gd2raft.gluster.evidence.zone_reports import VolumeReports
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.tasks import loop_time
 
 

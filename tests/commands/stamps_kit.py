@@ -13,11 +13,11 @@ from shapes_kit import shaped, with_brick
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.kv import Commit
+from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.generations import stamp_file
-from gd2raft.gluster.generations.exchange import Exchange
-from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.restored_bricks import stamp_file
+from gd2raft.gluster.restored_bricks.exchange import Exchange
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.process.specs import ProcessStatus
 from gd2raft.queries.kind import Answered
 from gd2raft.steps.step import RunningBrick
@@ -76,8 +76,8 @@ class Machine:
         async def stay_silent(*_: object) -> Answered:
             return Answered(error="down")
 
-        if kind is not Gate:
+        if kind is not StartCheck:
             return self._instances.setdefault(kind, kind(self))
-        gate = kind(self)
-        gate.exchange = Exchange(gate.bricks, stay_silent)
-        return gate
+        start_check = kind(self)
+        start_check.exchange = Exchange(start_check.bricks, stay_silent)
+        return start_check

@@ -10,11 +10,11 @@ from pool_kit import Pool, World, peer_id
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Barrier
+from gd2raft.core.restored_bricks import generations, restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback
+from gd2raft.core.restored_bricks.restored_copies import RestoredCopies, RestoredCopy
 from gd2raft.core.storage import devices, moved_devices
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import generations, suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback
-from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 from gd2raft.features.check.records import former_bricks
 
 pytestmark = pytest.mark.fast
@@ -47,9 +47,9 @@ def change_brick(pool: Pool, changed: model.Brick) -> None:
 
 
 def roll_back(pool: Pool, number: int) -> None:
-    suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation()))
-    found = Suspects(bricks={brick_on(pool, number).id: suspect})
-    pool.store(suspect_copies.key_of(peer_id(number)), found)
+    suspect = RestoredCopy(volume="v", rollback=Rollback(lacks=Generation()))
+    found = RestoredCopies(bricks={brick_on(pool, number).id: suspect})
+    pool.store(restored_copies.key_of(peer_id(number)), found)
 
 
 def steps(barriers: tuple[Barrier, ...]) -> list[str]:

@@ -7,9 +7,10 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED
 from gd2raft.core import model
+from gd2raft.core.options import name_search
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
-from gd2raft.core.volumes import careful_migration, jobs, name_search
+from gd2raft.core.volumes import careful_migration, jobs
 from gd2raft.gluster.rebalance import results
 
 pytestmark = pytest.mark.fast

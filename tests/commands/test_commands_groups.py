@@ -6,10 +6,11 @@ import pytest
 from pool_kit import TABLE, Pool
 
 from gd2raft.core import model
+from gd2raft.core.options import multi_client, read_mostly
+from gd2raft.core.options.read_mostly import GROUP
 from gd2raft.core.plan import NotFound, Refused
-from gd2raft.core.volumes import multi_client, open_files, read_mostly
+from gd2raft.core.volumes import open_files
 from gd2raft.core.volumes.open_files import OpenFiles
-from gd2raft.core.volumes.read_mostly import GROUP
 
 pytestmark = pytest.mark.fast
 LOCKING = "multi-client-locking"

@@ -5,16 +5,16 @@ import pytest
 from moves_kit import bricks, ended, job, started
 from pool_kit import Pool, peer_id
 
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import BrickReport, Survey, revision_of, subvolume_faults
+from gd2raft.core.copies.heal_sources import Marks
+from gd2raft.core.copies.rating import Fault
 from gd2raft.core.events import Event, text_of
 from gd2raft.core.monitoring.pool import two_servers
 from gd2raft.core.plan import Ids, Refused
 from gd2raft.core.pool.links import Faults, Link, Pair, State
 from gd2raft.core.pool.links import Survey as LinkSurvey
 from gd2raft.core.transactions.command_events import about
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport, Survey, revision_of, subvolume_faults
-from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.core.volumes.rating import Fault
 from gd2raft.features.maintenance import commands, obstacles
 from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
 

@@ -9,8 +9,8 @@ from pool_kit import Pool
 from gd2raft.commands import option_checks
 from gd2raft.commands.option_checks import check_family
 from gd2raft.core import model
+from gd2raft.core.options import option_conflicts
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import option_conflicts
 
 pytestmark = pytest.mark.fast
 

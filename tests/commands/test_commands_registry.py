@@ -12,6 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import catalog
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.options.options import Option
 from gd2raft.core.plan import (
     Arguments,
     BadExtension,
@@ -23,7 +24,6 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.core.volumes.options import Option
 from gd2raft.daemon import registry
 from gd2raft.extension.feature import Feature
 from gd2raft.gluster.services import Volfiles

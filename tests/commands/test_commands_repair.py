@@ -8,7 +8,7 @@ from pool_kit import Pool, host, peer_id
 from gd2raft.core import model
 from gd2raft.core.model import BrickType, Volume
 from gd2raft.core.plan import Conflict, NotFound, Plan, Refused
-from gd2raft.core.volumes.generations import emptied
+from gd2raft.core.restored_bricks.generations import emptied
 
 pytestmark = pytest.mark.fast
 

@@ -7,8 +7,8 @@ import pytest
 from pool_kit import Pool, peer_id
 from snapshot_kit import do, names, refusal, started, survey, take, volume
 
+from gd2raft.core.restored_bricks.generations import rewritten
 from gd2raft.core.storage import disk_copies
-from gd2raft.core.volumes.generations import rewritten
 from gd2raft.features.snapshot import health, records
 from gd2raft.features.snapshot.commands.restore import side_effects
 

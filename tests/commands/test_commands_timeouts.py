@@ -6,9 +6,9 @@ import pytest
 from pool_kit import Pool
 
 from gd2raft.core import model
+from gd2raft.core.options import tcp_timeouts
+from gd2raft.core.options.tcp_timeouts import GROUP, OPTIONS
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import tcp_timeouts
-from gd2raft.core.volumes.tcp_timeouts import GROUP, OPTIONS
 
 pytestmark = pytest.mark.fast
 

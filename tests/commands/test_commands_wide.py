@@ -12,13 +12,13 @@ from pool_kit import Pool, World
 
 import gd2volgen
 from gd2raft.core import model
+from gd2raft.core.copies.heal_sets import healed_on
 from gd2raft.core.kv import Commit, Result, check_limits
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.volumes import heal_questions
 from gd2raft.core.plan import Ids, Step
 from gd2raft.core.transactions.phases import StepProblem
-from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.rpc.fields import PAYLOAD_BYTES_MAX
 

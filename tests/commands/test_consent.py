@@ -7,8 +7,8 @@ from gd2cli.words import HARMS
 from gd2raft.core.guards import consent
 from gd2raft.core.guards.consent import NONE, UNATTENDED, NeedsConsent, settle
 from gd2raft.core.guards.harms import MEANINGS, Harm, Kind
+from gd2raft.core.options import own_options
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import own_options
 
 pytestmark = pytest.mark.fast
 SWITCHES = [name for name, option in own_options.OWN_OPTIONS.items() if option.type == "bool"]

@@ -14,28 +14,18 @@ from snapshot_kit import do, refusal, started, take, volume
 from gd2raft.commands.job_start import new_job
 from gd2raft.commands.plan_effects import effects_of
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards import harms
 from gd2raft.core.guards.consent import NONE
 from gd2raft.core.guards.effects import BricksGivenUp
 from gd2raft.core.guards.harms import Harm
 from gd2raft.core.monitoring import feature_checks
-from gd2raft.core.plan import (
-    Command,
-    Ids,
-    Plan,
-    Refused,
-    Request,
-    Route,
-    View,
-    delete,
-    put,
-)
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View, delete, put
+from gd2raft.core.restored_bricks.generations import left_behind, rewritten
 from gd2raft.core.storage import devices, disk_copies
-from gd2raft.core.transactions.effects import preview
+from gd2raft.core.transactions.plan_preview import preview
 from gd2raft.core.volumes import jobs, known_damage
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
-from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.daemon.registry import Registry, registry
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import records as checks

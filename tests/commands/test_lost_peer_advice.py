@@ -9,12 +9,12 @@ from pool_kit import Pool, peer_id
 from snapshot_kit import started, volume
 
 from bench.advice.follower import commands_in
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.monitoring import health_checks
 from gd2raft.core.monitoring.conditions import COPY_BEHIND, POOL, Condition, Conditions, key_of
 from gd2raft.core.monitoring.observations import PoolObservation
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.records import Maintenance
-from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
 LOST, LOST_AT = peer_id(1), 100.0

@@ -14,14 +14,14 @@ from shapes_kit import report_brick, shaped
 from gd2raft.commands.plan_effects import later_effects
 from gd2raft.commands.step_kinds import BRICK_SPARE, BrickSpare
 from gd2raft.core import model
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.rating import Damaged, Fault, Unconfirmed
 from gd2raft.core.guards.consent import NONE, Consent, settle
 from gd2raft.core.guards.effects import NewGraph
 from gd2raft.core.monitoring.conditions import POOL, Condition, Conditions, key_of
 from gd2raft.core.plan import Change, Plan, put
 from gd2raft.core.records import Maintenance
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.rating import Damaged, Fault, Unconfirmed
 from gd2raft.gluster import spare_copies
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.heketi import operations

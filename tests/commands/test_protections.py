@@ -11,10 +11,11 @@ import gd2volgen
 from bench.volfiles import compare, deliberate
 from gd2raft.core import model
 from gd2raft.core.guards.effects import DefaultsUpgraded, OptionsChanged
+from gd2raft.core.options import protections
+from gd2raft.core.options.own_options import OWN_OPTIONS
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
-from gd2raft.core.volumes import mount_lines, protections
-from gd2raft.core.volumes.own_options import OWN_OPTIONS
+from gd2raft.core.volumes import mount_lines
 from gd2raft.features.share import files as share_files
 from gd2raft.features.subdirectories import rules as subdirectory_rules
 from gd2raft.gluster import client_graph

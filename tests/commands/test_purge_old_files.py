@@ -8,12 +8,13 @@ from pool_kit import Pool, host, peer_id
 from shapes_kit import report_brick, shaped
 
 from gd2raft.core import model
+from gd2raft.core.copies import new_copies
 from gd2raft.core.monitoring.bricks import old_files
 from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import new_copies, suspect_copies
-from gd2raft.core.volumes.suspect_copies import OldFiles, Suspects
-from gd2raft.daemon.controllers.old_files import NoProof, RoomMaker
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.restored_bricks.restored_copies import OldFiles, RestoredCopies
+from gd2raft.daemon.controllers.restored_bricks.old_files import NoProof, RoomMaker
 
 pytestmark = pytest.mark.fast
 
@@ -75,7 +76,9 @@ def test_a_new_brick_proves_old_files_equal_once_it_has_been_compared(pool) -> N
 
 def test_old_files_are_a_notice_until_their_brick_is_full(pool) -> None:
     old = OldFiles(volume="v", files=2, size=1 << 20, examples=("1/a",))
-    pool.store(suspect_copies.key_of(peer_id(1)), Suspects(old_files={first_brick(pool).id: old}))
+    pool.store(
+        restored_copies.key_of(peer_id(1)), RestoredCopies(old_files={first_brick(pool).id: old})
+    )
     (found,) = old_files.find(pool.view().glance)
     assert found.code.name == "OLD_FILES" and "2 old files" in found.what and "'1/a'" in found.what
     report_brick(pool, 1, "BRICK_FULL", percent=99)

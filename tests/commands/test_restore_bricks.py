@@ -9,9 +9,9 @@ from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.restored_bricks import brick_lists
+from gd2raft.core.restored_bricks.brick_lists import BrickList, Discovery
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import brick_lists
-from gd2raft.core.volumes.brick_lists import BrickList, Discovery
 
 pytestmark = pytest.mark.fast
 RESTORE = "volume-restore-bricks"

@@ -8,10 +8,10 @@ import pytest
 from pool_kit import Pool, World, peer_id
 
 from gd2raft.core.keyspace import hide_secrets
+from gd2raft.core.options import tcp_timeouts
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.housekeeping import is_housekeeping
 from gd2raft.core.security import exposure
-from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
 from gd2raft.features.share import files, health, records
 from gd2raft.features.share.commands import guards

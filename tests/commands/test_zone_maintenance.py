@@ -12,10 +12,10 @@ from pool_kit import peer_id, peer_record
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies.brick_survey import BrickReport, Survey
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.records import Maintenance
-from gd2raft.core.volumes.brick_survey import BrickReport, Survey
-from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.maintenance import health, zone_commands
 from gd2raft.features.maintenance.obstacles import Obstacle
 from gd2raft.features.maintenance.verdict import Stop, verdict_of

@@ -3,8 +3,8 @@
 import pytest
 
 from gd2raft.core import model
-from gd2raft.core.volumes.availability import Copy, Level, Reason, level, shortages
-from gd2raft.core.volumes.heal_sources import Marks, stale_bricks
+from gd2raft.core.copies.availability import Copy, Level, Reason, level, shortages
+from gd2raft.core.copies.heal_sources import Marks, stale_bricks
 
 STATES = {"C": Copy.COMPLETE, "J": Copy.JOINING, "S": Copy.STALE, "O": Copy.OFFLINE}
 

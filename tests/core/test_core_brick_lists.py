@@ -8,8 +8,8 @@ from pool_kit import Pool
 from shapes_kit import replaced, shaped, with_brick
 
 from gd2raft.core import model
-from gd2raft.core.volumes import brick_lists
-from gd2raft.core.volumes.brick_lists import BrickList, Discovery
+from gd2raft.core.restored_bricks import brick_lists
+from gd2raft.core.restored_bricks.brick_lists import BrickList, Discovery
 
 pytestmark = pytest.mark.fast
 EXPORTED = shaped()

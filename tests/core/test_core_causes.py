@@ -15,9 +15,9 @@ from gd2raft.core.monitoring.machine.codes import SERVER_QUORUM_LOST, TLS_UNUSAB
 from gd2raft.core.monitoring.observations import Notice, PoolObservation
 from gd2raft.core.monitoring.report.causes import VolumeHealth, root_causes, volume_states
 from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, DEVICE_OFFLINE
+from gd2raft.core.restored_bricks import misplaced, restored_copies
+from gd2raft.core.restored_bricks.restored_copies import RestoredCopies, RestoredCopy
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import misplaced, suspect_copies
-from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 
 pytestmark = pytest.mark.fast
 
@@ -106,8 +106,8 @@ def test_a_brick_without_its_disk_is_not_told_to_start() -> None:
 
 
 def test_a_stale_brick_is_the_cause_of_its_absence() -> None:
-    suspects = Suspects(bricks={"ap2": Suspect(volume="a", path="/f", other="ap1")})
-    found = look(records={suspect_copies.key_of("p2"): suspects})
+    suspects = RestoredCopies(bricks={"ap2": RestoredCopy(volume="a", path="/f", other="ap1")})
+    found = look(records={restored_copies.key_of("p2"): suspects})
     assert entries(found) == {"BRICK_STALE node2:/a": ["BRICK_OFFLINE", "VOLUME_DEGRADED"]}
     assert only_cause(found).command == "gd2 volume reset-brick a node2:/a refill"
 

@@ -14,7 +14,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.volumes.client_addresses import (
+from gd2raft.core.options.client_addresses import (
     AddressRefused,
     as_glusterfs_reads,
     check,

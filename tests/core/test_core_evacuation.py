@@ -9,12 +9,12 @@ from pool_kit import Pool, peer_id, peer_record
 from shapes_kit import brick, replaced, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
+from gd2raft.core.copies.availability import Copy
 from gd2raft.core.records import Drain, Maintenance
 from gd2raft.core.storage import device_choice, devices, drains, evacuation, zones
 from gd2raft.core.storage.device_choice import Successors
 from gd2raft.core.storage.devices import State
 from gd2raft.core.storage.placement import NoSpace
-from gd2raft.core.volumes.availability import Copy
 
 pytestmark = pytest.mark.fast
 

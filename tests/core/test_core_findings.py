@@ -4,6 +4,7 @@ import msgspec
 import pytest
 
 from gd2raft.core import kv, model, plan
+from gd2raft.core.copies.availability import can_spare, usable
 from gd2raft.core.findings import Finding, Severity, core_codes
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.monitoring.health_checks import findings
@@ -13,7 +14,6 @@ from gd2raft.core.security.rest_options import PLAIN_HTTP
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.availability import can_spare, usable
 from gd2raft.features.check.default_schedule import for_volume
 from gd2raft.features.check.records import SCHEDULES
 

@@ -8,10 +8,10 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.volumes import generations
+from gd2raft.core.restored_bricks import generations
+from gd2raft.core.restored_bricks.generations import Generation, Memory, Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.generations import Generation, Memory, Stamp
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 
 pytestmark = pytest.mark.fast
 

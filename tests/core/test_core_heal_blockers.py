@@ -5,9 +5,9 @@ from pool_kit import Pool, peer_id
 from shapes_kit import report, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.monitoring.conditions import COPY_BEHIND
-from gd2raft.core.volumes import heal_blockers
 
 pytestmark = pytest.mark.fast
 EVERY_BRICK = {"b1", "b2", "b3"}

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from gd2raft.core.volumes.heal_progress import PASSES_MAX, Listed, Progress, Reading, advance
+from gd2raft.core.copies.heal_progress import PASSES_MAX, Listed, Progress, Reading, advance
 
 pytestmark = pytest.mark.fast
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from gd2raft.core.copies.heal_sources import Found, Marks, fragments_behind, replicas_behind
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType
-from gd2raft.core.volumes.heal_sources import Found, Marks, fragments_behind, replicas_behind
 
 pytestmark = pytest.mark.fast
 

@@ -8,11 +8,11 @@ from shapes_kit import brick, report_brick, report_offline, shaped, with_brick
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.restored_bricks import misplaced, restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback
+from gd2raft.core.restored_bricks.misplaced import Stray, Strays
+from gd2raft.core.restored_bricks.restored_copies import RestoredCopies, RestoredCopy
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import misplaced, suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback
-from gd2raft.core.volumes.misplaced import Stray, Strays
-from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 
 pytestmark = pytest.mark.fast
 VOLUME = shaped()
@@ -30,8 +30,12 @@ def find_stray(pool: Pool, finder: int, path: str, *brick_ids: str) -> None:
 
 
 def find_stamp(pool: Pool, place: int, owner: str) -> None:
-    suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True, owner=owner))
-    pool.store(suspect_copies.key_of(peer_id(place)), Suspects(bricks={f"b{place}": suspect}))
+    suspect = RestoredCopy(
+        volume="v", rollback=Rollback(lacks=Generation(), held=True, owner=owner)
+    )
+    pool.store(
+        restored_copies.key_of(peer_id(place)), RestoredCopies(bricks={f"b{place}": suspect})
+    )
 
 
 def hint_of_refusal(pool: Pool, volume: model.Volume = VOLUME) -> str:

@@ -8,13 +8,14 @@ from msgspec.structs import replace
 
 from bench.fleet.state import Fleet, zone_of
 from gd2raft.core import model
+from gd2raft.core.copies import rating
 from gd2raft.core.kv import KeyValueState, Operation
 from gd2raft.core.monitoring import conditions, health_checks
 from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.core.monitoring.observations import ObservedView, PoolObservation
 from gd2raft.core.monitoring.per_volume import for_each
 from gd2raft.core.plan import delete, make_commit, put
-from gd2raft.core.volumes import rating, suspect_copies
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.daemon.registry import registry
 
 pytestmark = pytest.mark.fast
@@ -116,10 +117,12 @@ class Pool:
 
     def change_suspects(self):
         volume, brick = self._brick()
-        suspects = suspect_copies.Suspects(
-            bricks={brick.id: suspect_copies.Suspect(volume=volume.name)}
+        suspects = restored_copies.RestoredCopies(
+            bricks={brick.id: restored_copies.RestoredCopy(volume=volume.name)}
         )
-        self.store(suspect_copies.key_of(brick.peer_id), self.random.choice([suspects, None, None]))
+        self.store(
+            restored_copies.key_of(brick.peer_id), self.random.choice([suspects, None, None])
+        )
 
     def change_online_peers(self):
         lost = self.random.sample(self.peers, self.random.randrange(3))

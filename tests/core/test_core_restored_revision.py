@@ -5,7 +5,7 @@ from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.kv import Items
-from gd2raft.core.volumes import brick_lists
+from gd2raft.core.restored_bricks import brick_lists
 from gd2raft.recovery import recover
 from gd2raft.store.raft import offline_log
 

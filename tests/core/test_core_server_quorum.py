@@ -7,10 +7,10 @@ import pytest
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
+from gd2raft.core.options.options import restored_on_reset
 from gd2raft.core.plan import Ids, Plan, Refused, View
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.pool.server_quorum import GRACE_S, RATIO, TYPE, Judge, Standing, needed
-from gd2raft.core.volumes.options import restored_on_reset
 from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 

@@ -5,9 +5,9 @@ from pool_kit import Pool, peer_id
 from shapes_kit import brick, report, report_brick, report_offline, shaped
 
 from gd2raft.core import model
+from gd2raft.core.copies import stopped_heals
+from gd2raft.core.copies.stopped_heals import StoppedHeal
 from gd2raft.core.monitoring.conditions import COPY_BEHIND
-from gd2raft.core.volumes import stopped_heals
-from gd2raft.core.volumes.stopped_heals import StoppedHeal
 
 pytestmark = pytest.mark.fast
 OUTAGE = 100.0

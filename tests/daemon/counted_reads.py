@@ -30,7 +30,7 @@ from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.daemon import logs
-from gd2raft.daemon.controllers import stray_bricks
+from gd2raft.daemon.controllers.restored_bricks import stray_bricks
 from gd2raft.daemon.daemon import Daemon
 from gd2raft.peers.membership.autopilot import Autopilot
 from gd2raft.peers.membership.member import Member

@@ -9,10 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from gd2raft.brick import marks, set_aside
+from gd2raft.core.copies.content_comparison import Span
+from gd2raft.core.copies.copy_comparison import Member
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY, handle_of
-from gd2raft.core.volumes.content_comparison import Span
-from gd2raft.core.volumes.copy_comparison import Member
-from gd2raft.daemon.controllers.old_files import is_equal
+from gd2raft.daemon.controllers.restored_bricks.old_files import is_equal
 from gd2raft.gluster.evidence.brick_listing import read_span
 
 pytestmark = pytest.mark.root

@@ -14,10 +14,10 @@ from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Reason
+from gd2raft.core.restored_bricks import misplaced, restored_copies
+from gd2raft.core.restored_bricks.misplaced import Stray, Strays
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import misplaced, suspect_copies
-from gd2raft.core.volumes.misplaced import Stray, Strays
-from gd2raft.daemon.controllers import stray_bricks
+from gd2raft.daemon.controllers.restored_bricks import stray_bricks
 from gd2raft.devices.loop_device import Mark, write_mark
 
 pytestmark = pytest.mark.root
@@ -54,8 +54,10 @@ def test_a_directory_is_published_only_while_its_brick_is_missing(machine):
     machine.pool.store(conditions.key_of(peer_id(2)), conditions.Conditions())
     published(machine)
     assert machine.pool.get(misplaced.key_of(machine.peer_id)) is None
-    suspects = suspect_copies.Suspects(bricks={"b2": suspect_copies.Suspect(volume="v")})
-    machine.pool.store(suspect_copies.key_of(peer_id(2)), suspects)
+    suspects = restored_copies.RestoredCopies(
+        bricks={"b2": restored_copies.RestoredCopy(volume="v")}
+    )
+    machine.pool.store(restored_copies.key_of(peer_id(2)), suspects)
     assert published(machine) == found
 
 

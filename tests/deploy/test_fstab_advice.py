@@ -9,7 +9,7 @@ import jinja2
 from deploy_machines import DEPLOY, ROOT
 
 from gd2raft.core.monitoring.volumes.redundancy import XFS_FSTAB_OPTIONS
-from gd2raft.core.volumes.protections import RESTRICTED_MOUNTS
+from gd2raft.core.options.protections import RESTRICTED_MOUNTS
 
 ROLE = DEPLOY / "roles/gd2raft"
 

@@ -18,20 +18,20 @@ from waiting import until
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.changes import Changes, tell
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import BrickReport
+from gd2raft.core.copies.heal_sources import Marks
+from gd2raft.core.copies.rating import Fault
 from gd2raft.core.kv import Commit, Event
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.plan import Refused, delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport
-from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.core.volumes.rating import Fault
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
 from gd2raft.daemon.controllers.runner import ControllerRunner
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 

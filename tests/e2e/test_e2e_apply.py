@@ -15,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "docs"))
 
 from docs_console import ROOT, blocks
 
-from gd2raft.core.volumes.protections import HIDE_META
+from gd2raft.core.options.protections import HIDE_META
 
 pytestmark = pytest.mark.real
 

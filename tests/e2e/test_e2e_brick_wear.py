@@ -13,11 +13,11 @@ from kit.waiting import pause, until
 from searches import long_only
 
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.gluster.generations import counter, stamp_file
+from gd2raft.gluster.restored_bricks import counter, stamp_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
-ONLY_CHANGES = "import gd2raft.gluster.generations.counter as c; c.READ_S = 1e9; "
+ONLY_CHANGES = "import gd2raft.gluster.restored_bricks.counter as c; c.READ_S = 1e9; "
 OPTIONS = {
     "storage.health-check-interval": "0",
     "performance.quick-read": "off",

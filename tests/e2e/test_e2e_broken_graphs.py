@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 NOT_SERVED = "VOLUME_NOT_SERVED"
 ACCEPT_ANY_VALUE = (
-    "from gd2raft.commands import option_checks; from gd2raft.core.volumes import options; "
+    "from gd2raft.commands import option_checks; from gd2raft.core.options import options; "
     "option_checks.check = lambda *_: None; options.validate = lambda _, value, *a, **k: value"
 )
 """Stands for an earlier release, and for a value of which only GlusterFS knows that it is wrong."""

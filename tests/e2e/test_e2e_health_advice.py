@@ -19,7 +19,7 @@ from kit.waiting import until
 from gd2raft.core.findings import catalog
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.daemon.registry import registry
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 
 FOLLOWED = """
     BRICK_FULL BRICK_OFFLINE BRICK_STALE CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_PENDING

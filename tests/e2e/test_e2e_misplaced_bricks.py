@@ -13,9 +13,9 @@ from kit.waiting import until
 
 from bench.advice.cells import PASSED, Cell, judge
 from bench.advice.faults import NONE
+from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

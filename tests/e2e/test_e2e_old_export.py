@@ -10,7 +10,7 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.recovery import done, offline, recover
 from kit.waiting import until
 
-from gd2raft.gluster.generations import brick_list_file
+from gd2raft.gluster.restored_bricks import brick_list_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

@@ -16,7 +16,7 @@ from kit.waiting import until
 from searches import long_only
 
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY, STAMP
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

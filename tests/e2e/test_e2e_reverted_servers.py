@@ -18,10 +18,10 @@ from kit.waiting import pause, until
 from searches import long_only
 
 from gd2raft.brick import interrupted_writes
+from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY, STAMP
-from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.generations import stamp_file
-from gd2raft.gluster.generations.counter import STEADY_S
+from gd2raft.gluster.restored_bricks import stamp_file
+from gd2raft.gluster.restored_bricks.counter import STEADY_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -6,7 +6,7 @@ import pytest
 from kit.backups import findings
 from kit.pool import MakePool, Pool
 
-from gd2raft.core.volumes.tcp_timeouts import OPTIONS
+from gd2raft.core.options.tcp_timeouts import OPTIONS
 
 pytestmark = pytest.mark.real
 UNSAFE = "TIMEOUTS_UNSAFE"

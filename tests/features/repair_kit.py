@@ -20,8 +20,8 @@ from pool_kit import Pool
 
 from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import Tree, attribute, gfid_of
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, KEPT, handle_of
-from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check import examiner, healer, lookups, repairer
 from gd2raft.features.check.bricks import Bricks

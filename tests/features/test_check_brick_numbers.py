@@ -4,7 +4,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.check_results import CheckProblem
+from gd2raft.core.copies.check_results import CheckProblem
 from gd2raft.features.check.brick_numbers import OUTDATED, for_present_bricks
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.rules.sites import Majority, Option, Site

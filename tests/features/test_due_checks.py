@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from pool_kit import Pool
 
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import monitoring
 from gd2raft.features.check.due_checks import (
     DECIDE_S,

@@ -10,8 +10,8 @@ from pool_kit import Pool
 from running_controllers import ControllerHost
 
 from gd2raft.core import model
+from gd2raft.core.copies import new_copies
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import new_copies
 from gd2raft.features.check import due_checks, first_heals, records
 
 pytestmark = pytest.mark.fast

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
 from gd2raft.features.georep import (
     comparison,
     differences,

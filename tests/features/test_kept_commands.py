@@ -13,8 +13,8 @@ from shapes_kit import shaped
 from gd2cli.commands.kept_commands import IDS_AT_ONCE
 from gd2raft.core import model
 from gd2raft.core.amend import Departure
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.plan import NotFound, Plan, Refused
-from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records as checks
 from gd2raft.features.kept import admission, commands, items, queries, records
 from gd2raft.features.kept.items import Piece

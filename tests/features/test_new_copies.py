@@ -5,10 +5,12 @@ from evacuation_kit import Fleet
 from msgspec.structs import replace
 from pool_kit import Pool
 
+from gd2raft.conversions import after_upgrade
 from gd2raft.core import model, plan
+from gd2raft.core.copies import new_copies, removal
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import jobs, new_copies, removal, second_set
-from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.volumes import jobs, second_set
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, SHARDS_GFID
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import (
@@ -19,7 +21,6 @@ from gd2raft.features.check import (
     rest,
 )
 from gd2raft.features.check.new_brick_walk import Stretch
-from gd2raft.migrations import after_upgrade
 
 pytestmark = pytest.mark.fast
 

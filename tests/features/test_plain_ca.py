@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 from kit.receivers import mail_server, web_server
 
+from gd2raft import webhook_sender
 from gd2raft.core.monitoring.events.webhooks import Webhook
 from gd2raft.features.alerts import delivery
 from gd2raft.features.alerts.records import Message
-from gd2raft.rest.v1 import webhooks
 
 pytestmark = pytest.mark.system
 
@@ -30,9 +30,9 @@ OPENSSL = (
 
 async def send_event(address: str) -> str:
     try:
-        async with webhooks.Sender(Webhook(url=f"https://{address}/")) as sender:
+        async with webhook_sender.Sender(Webhook(url=f"https://{address}/")) as sender:
             await sender.send(EVENT)
-    except webhooks.Untrusted as error:
+    except webhook_sender.Untrusted as error:
         return str(error)
     return ""
 
@@ -55,9 +55,9 @@ def failure(client: str, tls: ssl.SSLContext) -> str:
 def no_earlier_trust(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     for name in "SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE":
         monkeypatch.delenv(name, raising=False)
-    webhooks._trusting_the_system.cache_clear()
+    webhook_sender._trusting_the_system.cache_clear()
     yield
-    webhooks._trusting_the_system.cache_clear()
+    webhook_sender._trusting_the_system.cache_clear()
 
 
 @pytest.mark.parametrize("client", ["webhook", "chat", "mail", "heartbeat"])

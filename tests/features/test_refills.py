@@ -9,9 +9,10 @@ from msgspec.structs import replace
 from pool_kit import Pool
 
 from gd2raft.core import model
-from gd2raft.core.volumes import heal_tuning, refills
+from gd2raft.core.copies import refills
+from gd2raft.core.copies.refills import Refill, Refills
+from gd2raft.core.options import heal_tuning
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
-from gd2raft.core.volumes.refills import Refill, Refills
 from gd2raft.features.refill import progress, sampling
 from gd2raft.features.refill.sampling import Tally
 from gd2raft.gluster.volgen_input import Describer

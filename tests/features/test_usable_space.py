@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 from pool_kit import Pool
 
+from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.features.capacity.usable import usable_space
-from gd2raft.rest.backend import SizeInfo
 
 pytestmark = pytest.mark.fast
 

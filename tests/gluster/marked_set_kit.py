@@ -15,12 +15,12 @@ from memory_store import MemoryStore
 
 from gd2raft.brick import marks
 from gd2raft.core import model
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import BrickReport
+from gd2raft.core.copies.rating import copies_of
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
-from gd2raft.core.volumes.brick_survey import BrickReport
-from gd2raft.core.volumes.rating import copies_of
 from gd2raft.gluster import survey
 from gd2raft.gluster.evidence import heal_marks
 from gd2raft.gluster.marks_search import MarksSearch
@@ -89,8 +89,10 @@ class Peer:
         return model.View(self._store)
 
     def instance(self, kind: type) -> object:
-        gate = SimpleNamespace(is_stale=lambda _, b: asyncio.sleep(0, b.id in self.rolled_back))
-        return self._searches if kind is heal_marks.Searches else gate
+        start_check = SimpleNamespace(
+            is_stale=lambda _, b: asyncio.sleep(0, b.id in self.rolled_back)
+        )
+        return self._searches if kind is heal_marks.Searches else start_check
 
     async def query_peers(self, volume, query, arguments, *, peers, timeout_s):
         value = msgspec.to_builtins(await self._answer(query, arguments))

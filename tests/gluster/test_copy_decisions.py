@@ -9,17 +9,18 @@ from health_kit import run_checks
 from memory_store import MemoryStore
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability
+from gd2raft.core.copies.brick_survey import BrickReport
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
+from gd2raft.core.copies.heal_sources import Marks
+from gd2raft.core.copies.rating import copies_of
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions, feature_checks
 from gd2raft.core.monitoring.report import causes
 from gd2raft.core.monitoring.volumes import checks as volumes
-from gd2raft.core.volumes import availability, suspect_copies
-from gd2raft.core.volumes.brick_survey import BrickReport
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
-from gd2raft.core.volumes.generations import Generation, Rollback
-from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.core.volumes.rating import copies_of
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.registry import registry
@@ -28,7 +29,7 @@ from gd2raft.features.snapshot import admission, records
 from gd2raft.features.snapshot.commands import create
 from gd2raft.gluster.marks_search import MarksSearch
 from gd2raft.gluster.survey import Surveyor
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_redundant
 
 pytestmark = pytest.mark.fast
@@ -58,8 +59,8 @@ class Pool:
         records = {model.volume_key("v"): self.volume}
         if self.state == "rolled-back":
             rollback = Rollback(lacks=Generation(), held=True)
-            suspects = {"b": suspect_copies.Suspect(volume="v", rollback=rollback)}
-            records[suspect_copies.key_of("b")] = suspect_copies.Suspects(bricks=suspects)
+            suspects = {"b": restored_copies.RestoredCopy(volume="v", rollback=rollback)}
+            records[restored_copies.key_of("b")] = restored_copies.RestoredCopies(bricks=suspects)
         if self.state == "damaged":
             problem = CheckProblem(kind="missing", path="/f", bricks=(self._name_of_b(),))
             progress = CheckProgress(started=1, ended=2).with_problems([problem])

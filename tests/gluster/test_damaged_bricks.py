@@ -9,12 +9,14 @@ from msgspec.structs import replace
 
 from gd2raft.commands import brick_change
 from gd2raft.core import model, plan
+from gd2raft.core.copies import removal
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.volumes import known_damage, removal, suspect_copies
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
-from gd2raft.core.volumes.generations import Generation, Rollback
-from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback
+from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import damaged_bricks, records
@@ -220,8 +222,8 @@ def test_a_brick_that_was_found_empty_is_refilled_despite_damage_elsewhere() -> 
     bricks = Set("replica2")
     bricks.check(bricks.finding("missing", "b"))
     rollback = Rollback(lacks=Generation(), held=True, empty=True)
-    suspects = {"a": suspect_copies.Suspect(volume="v", rollback=rollback)}
-    bricks.put(suspect_copies.key_of("a"), suspect_copies.Suspects(bricks=suspects))
+    suspects = {"a": restored_copies.RestoredCopy(volume="v", rollback=rollback)}
+    bricks.put(restored_copies.key_of("a"), restored_copies.RestoredCopies(bricks=suspects))
     assert bricks.may_leave(lost="a") == "a"
 
 

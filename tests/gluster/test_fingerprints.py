@@ -11,11 +11,11 @@ from stamps_kit import Machine
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.restored_bricks.generations import Generation, Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.generations import Generation, Stamp
-from gd2raft.gluster.generations import fingerprint, stamp_file
-from gd2raft.gluster.generations.exchange import Exchange, Report, Reports
-from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.restored_bricks import fingerprint, stamp_file
+from gd2raft.gluster.restored_bricks.exchange import Exchange, Report, Reports
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.root
@@ -76,13 +76,15 @@ def is_held(machine: Machine, files: str, *, unchanged: bool = True) -> bool:
         return Answered(value=msgspec.to_builtins(reports))
 
     async def judge() -> bool:
-        gate = Gate(machine)
-        gate.exchange = Exchange(gate.bricks, answer)
+        start_check = StartCheck(machine)
+        start_check.exchange = Exchange(start_check.bricks, answer)
         volume = machine.view().volume("v")
         try:
-            held = await gate.is_stale(volume, next(b for b in volume.bricks() if b.id == "b1"))
+            held = await start_check.is_stale(
+                volume, next(b for b in volume.bricks() if b.id == "b1")
+            )
         finally:
-            await gate.bricks.close()
+            await start_check.bricks.close()
         assert stamp_file.latest(machine.disk / "b1" / STAMP)[1].includes(later) is not held
         return held
 
@@ -114,7 +116,7 @@ def test_a_witness_forgets_the_fingerprints_of_its_set_when_its_files_change(
     other = Generation(run="other", number=1, files="fingerprint")
 
     async def scenario() -> None:
-        bricks = Gate(machine).bricks
+        bricks = StartCheck(machine).bricks
         volume = machine.view().volume("v")
         local = bricks.of(volume, next(b for b in volume.bricks() if b.id == "b1"))
         async with local.lock:

@@ -21,8 +21,8 @@ import pytest
 
 from bench.integrity.fragments import encode
 from gd2raft.brick import bitrot, heal_index, marks
+from gd2raft.core.restored_bricks.generations import Generation, Stamp
 from gd2raft.core.volumes.brick_layout import HELD, INDEX, handle_of
-from gd2raft.core.volumes.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import crash_note
 from gd2raft.gluster.fragments import (

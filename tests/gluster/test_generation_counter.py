@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from gd2raft.gluster.generations import counter as counter_module
-from gd2raft.gluster.generations import usage
-from gd2raft.gluster.generations.counter import Counter
+from gd2raft.gluster.restored_bricks import counter as counter_module
+from gd2raft.gluster.restored_bricks import usage
+from gd2raft.gluster.restored_bricks.counter import Counter
 
 PID, OTHER_PID = 1, 2
 

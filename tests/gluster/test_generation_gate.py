@@ -1,4 +1,4 @@
-"""A brick that is trusted while the gate waits for its witness starts at once."""
+"""A brick that is trusted while the start check waits for its witness starts at once."""
 
 import asyncio
 import os
@@ -12,12 +12,12 @@ from memory_store import MemoryStore
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
-from gd2raft.core.volumes import generations
+from gd2raft.core.restored_bricks import generations
+from gd2raft.core.restored_bricks.generations import Memory, Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.generations import Memory, Stamp
-from gd2raft.gluster.generations import stamp_file
-from gd2raft.gluster.generations.exchange import Exchange, Report, Reports
-from gd2raft.gluster.generations.gate import STALE, Gate
+from gd2raft.gluster.restored_bricks import stamp_file
+from gd2raft.gluster.restored_bricks.exchange import Exchange, Report, Reports
+from gd2raft.gluster.restored_bricks.start_check import STALE, StartCheck
 from gd2raft.process.specs import ProcessStatus, Refusal
 from gd2raft.queries.kind import Answered
 
@@ -83,22 +83,22 @@ def test_a_hearing_that_began_before_the_trust_does_not_hold_the_brick(tmp_path,
 
         async def trust_and_answer(*_):
             await store_volume(store, generations.rewritten(brick), generations.left_behind(other))
-            assert not gate.holds(brick.path)
+            assert not start_check.holds(brick.path)
             return ANSWERS[witness]
 
-        gate = Gate(context)
+        start_check = StartCheck(context)
         try:
-            gate.exchange = Exchange(gate.bricks, stay_silent)
+            start_check.exchange = Exchange(start_check.bricks, stay_silent)
             with pytest.raises(Refusal, match=STALE):
-                await gate.admit(brick.path)
+                await start_check.admit(brick.path)
 
-            gate.exchange = Exchange(gate.bricks, trust_and_answer)
+            start_check.exchange = Exchange(start_check.bricks, trust_and_answer)
             if asker == "start":
-                await gate.admit(brick.path)
+                await start_check.admit(brick.path)
             else:
-                assert not await gate.is_stale(context.view().volume("v"), brick)
-            assert not gate.holds(brick.path) and not withdrawn
+                assert not await start_check.is_stale(context.view().volume("v"), brick)
+            assert not start_check.holds(brick.path) and not withdrawn
         finally:
-            await gate.bricks.close()
+            await start_check.bricks.close()
 
     asyncio.run(scenario())

@@ -11,8 +11,8 @@ from marked_set_kit import Peer, disperse_set, replica_set
 
 from gd2raft.brick import interrupted_writes, marks
 from gd2raft.commands.step_kinds import BrickRedundant
+from gd2raft.core.copies.availability import Copy
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX
 from gd2raft.gluster import survey
 from gd2raft.gluster.evidence import heal_marks

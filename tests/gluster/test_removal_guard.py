@@ -17,12 +17,12 @@ from msgspec.structs import replace
 from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.commands.step_kinds import BrickOnline, BrickRecoverable, BrickRedundant
 from gd2raft.core import model
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, UNLISTED_MARKS, handle_of
-from gd2raft.core.volumes.generations import Generation, Rollback
-from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import marks_search
 from gd2raft.gluster.evidence import heal_marks
@@ -305,8 +305,12 @@ def test_a_set_grows_only_from_bricks_that_are_online_and_list_no_heals(
 
 def test_the_marks_of_a_brick_that_the_pool_knows_as_rolled_back_do_not_count(pair):
     pair.accuse("b", *pair.backlog("b", 1), "a")
-    suspect = suspect_copies.Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True))
-    pair.store(suspect_copies.key_of("peer"), suspect_copies.Suspects(bricks={"b": suspect}))
+    suspect = restored_copies.RestoredCopy(
+        volume="v", rollback=Rollback(lacks=Generation(), held=True)
+    )
+    pair.store(
+        restored_copies.key_of("peer"), restored_copies.RestoredCopies(bricks={"b": suspect})
+    )
     assert "<b> holds a stale copy" in refusal(pair) and refusal(pair, "b") == ""
 
 

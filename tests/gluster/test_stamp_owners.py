@@ -1,4 +1,4 @@
-"""The gate reads whose directory a brick has, and which bricks that directory knows of."""
+"""The start check reads whose directory a brick has, and which bricks that directory knows of."""
 
 import asyncio
 import os
@@ -14,13 +14,13 @@ from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
-from gd2raft.core.volumes import generations
+from gd2raft.core.restored_bricks import generations
+from gd2raft.core.restored_bricks.brick_lists import BrickList
+from gd2raft.core.restored_bricks.generations import Memory, Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.brick_lists import BrickList
-from gd2raft.core.volumes.generations import Memory, Stamp
-from gd2raft.gluster.generations import brick_list_file, search, stamp_file
-from gd2raft.gluster.generations.exchange import Exchange
-from gd2raft.gluster.generations.gate import OUTDATED, Gate
+from gd2raft.gluster.restored_bricks import brick_list_file, search, stamp_file
+from gd2raft.gluster.restored_bricks.exchange import Exchange
+from gd2raft.gluster.restored_bricks.start_check import OUTDATED, StartCheck
 from gd2raft.process.specs import ProcessStatus, Refusal
 from gd2raft.queries.kind import Answered
 
@@ -79,14 +79,14 @@ def refusal_of(state: Path, brick: model.Brick, other: model.Brick = OTHER) -> s
                 status=lambda key: ProcessStatus(key=key), port_of=lambda key: 0
             ),
         )
-        gate = Gate(context)
-        gate.exchange = Exchange(gate.bricks, stay_silent)
+        start_check = StartCheck(context)
+        start_check.exchange = Exchange(start_check.bricks, stay_silent)
         try:
-            await gate.admit(brick.path)
+            await start_check.admit(brick.path)
         except Refusal as refusal:
             return refusal.cause
         finally:
-            await gate.bricks.close()
+            await start_check.bricks.close()
         return ""
 
     return asyncio.run(start())

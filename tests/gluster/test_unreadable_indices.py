@@ -10,9 +10,9 @@ import pytest
 from marked_set_kit import disperse_set, replica_set
 
 from gd2raft.brick import heal_index, interrupted_writes, marks
-from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.copies.availability import Copy
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 from gd2raft.observe.bricks.brick_disk import Disk, WatchedBrick, look_at
 from gd2raft.takeover import look
 

@@ -11,8 +11,8 @@ from pool_kit import peer_id
 from replicas_kit import Replicas
 
 from gd2raft.brick.tree import GFID2PATH
+from gd2raft.core.options.options import GRANULAR_HEAL
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.core.volumes.options import GRANULAR_HEAL
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import brick_connection
 from gd2raft.healing import half_created, marking, missing_links

@@ -6,8 +6,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from gd2raft.core.options.options import TEXTS
 from gd2raft.core.security.option_reach import OPTION_REACH, SECRET_OPTIONS, reach_of_option
-from gd2raft.core.volumes.options import TEXTS
 from gd2raft.daemon.registry import registry
 from gd2raft.features.georep.commands.settings import SETTINGS
 from gd2raft.rest.routes import Endpoint

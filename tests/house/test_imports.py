@@ -21,10 +21,10 @@ pytestmark = pytest.mark.fast
 ROOT = Path(__file__).resolve().parents[2]
 DIRECTORIES = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
 
-# Package -> the only directories whose files may import it.
+# Package -> the only directories and files that may import it.
 ONLY_IN = {
     "pysyncobj": ("gd2raft/store/raft",),
-    "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd"),
+    "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd", "gd2raft/webhook_sender.py"),
     "apprise": ("gd2raft/features/alerts",),
     "cbor2": ("gd2raft/rpc", "gd2raft/store"),
     "jinja2": ("volgen/gd2volgen",),
@@ -55,6 +55,7 @@ PLANTED = {
     "gd2raft/commands/planted.py": "import gd2raft.store",
     "gd2raft/rest/planted.py": "import gd2raft.rpc",
     "gd2raft/peers/planted.py": "import gd2raft.daemon",
+    "gd2raft/healing/planted.py": "import gd2raft.rest.call",
     "gd2raft/gluster/planted.py": "import gd2raft.steps",
     "gd2raft/transaction/planted.py": "import gd2raft.devices",
     "gd2raft/process/planted.py": "import gd2volgen",
@@ -97,7 +98,7 @@ def wrong_packages(name: str, source: str) -> list[str]:
     named = {
         package
         for package, directories in ONLY_IN.items()
-        if package in source and not name.startswith(tuple(f"{f}/" for f in directories))
+        if package in source and not any(map(Path(name).is_relative_to, directories))
     }
     return sorted(named.intersection(imported(ast.parse(source)))) if named else []
 

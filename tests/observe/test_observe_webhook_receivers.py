@@ -20,8 +20,8 @@ from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring.events.webhooks import WEBHOOKS, Webhook
 from gd2raft.core.plan import Refused
 from gd2raft.observe.events import delivery
-from gd2raft.rest.v1.webhooks import TEMPORARY, NotTaken, Sender, proxy_for
 from gd2raft.takeover import webhooks as of_glusterd
+from gd2raft.webhook_sender import TEMPORARY, NotTaken, Sender, proxy_for
 
 MESSAGE = {"id": "1", "event": "TEST", "message": {}, "nodeid": "p", "ts": 1}
 ISSUED = fill(Order("site", "services", ("site",), "receiver", ("127.0.0.1",)))

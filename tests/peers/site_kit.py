@@ -33,13 +33,13 @@ from gd2raft.config import PEER_PORT, Config
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.plan import Request
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.daemon.parts import Parts
 from gd2raft.peers import identity, names
 from gd2raft.peers.history.elapsed import Moment
 from gd2raft.peers.membership.member import Member
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import threads
-from gd2raft.rest.backend import RequestContext
 from gd2raft.rpc import server, sockets
 from gd2raft.store.raft import disk
 from gd2raft.store.raft.commit_index_file import HINT

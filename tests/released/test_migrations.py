@@ -6,6 +6,7 @@ import msgspec
 import pytest
 from releases import ROOT
 
+from gd2raft.conversions import stored_state
 from gd2raft.core import kv, model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.conditions import Condition, Conditions
@@ -13,7 +14,6 @@ from gd2raft.core.plan import Plan, Step
 from gd2raft.core.pool.feature_levels import FEATURES, OLDEST_LEVEL
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo, plan_fields
 from gd2raft.daemon.registry import registry
-from gd2raft.migrations import stored_state
 
 pytestmark = pytest.mark.fast
 
@@ -121,7 +121,7 @@ def test_no_gate_outlives_its_release_and_no_other_code_names_an_old_level():
     found = set()
     for path in (*ROOT.glob("gd2raft/**/*.py"), *ROOT.glob("cli/gd2cli/**/*.py")):
         levels = (int("".join(groups)) for groups in re.findall(named, path.read_text()))
-        if path.parent.name != "migrations" and any(level < OLDEST_LEVEL for level in levels):
+        if path.parent.name != "conversions" and any(level < OLDEST_LEVEL for level in levels):
             found.add(str(path.relative_to(ROOT)))
     # A stored record or a handshake without a level is from the first release.
     assert found == {"gd2raft/core/records.py"}

@@ -11,17 +11,17 @@ from typing import Any
 import pytest
 from releases import HERE, RELEASES, Release
 
+from gd2raft.conversions import stored_state
 from gd2raft.core import events, kv, model, users
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.report import mutes
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, OLDEST_LEVEL
-from gd2raft.core.security import invitations, secret_rotation, volume_authority
+from gd2raft.core.security import former_peers, invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions import phases, transaction
 from gd2raft.core.volumes import jobs
 from gd2raft.features.check import records as checks
 from gd2raft.features.quota import records as quotas
-from gd2raft.migrations import stored_state
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.disk import RealDisk
@@ -33,8 +33,6 @@ from gd2raft.store.raft.storage import WAL
 
 sys.path.insert(0, str(HERE.parent / "rest"))
 from rest_kit import Rest
-
-from gd2raft.core.security import former_peers
 
 pytestmark = pytest.mark.fast
 

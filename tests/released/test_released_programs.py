@@ -39,7 +39,7 @@ NAMED_IN_THE_GUIDE = (
 """What the text and the examples of the guide of 1.4.0 use beyond their import lines."""
 
 CONVERTED = tuple(f"peers: step storage.{name}" for name in ("freeze", "copy", "thaw"))
-"""No pool at a supported level plans these steps, and gd2raft/migrations replaces stored ones."""
+"""No pool at a supported level plans these steps, and gd2raft/conversions replaces stored ones."""
 
 SUPERSEDED = {
     "gd2raft --joinneedstoken, and joinneedstoken in its file": "gd2raft --joinneedstoken, passed over",

@@ -17,13 +17,14 @@ from gd2raft.commands.peer_add import FoundPeer
 from gd2raft.core import kv, model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Plan, Refused
+from gd2raft.core.restored_bricks import brick_lists, restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback, left_behind
+from gd2raft.core.restored_bricks.restored_copies import RestoredCopy
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, plan_fields
-from gd2raft.core.volumes import brick_lists, jobs, suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback, left_behind
-from gd2raft.core.volumes.suspect_copies import Suspect
+from gd2raft.core.volumes import jobs
 from gd2raft.daemon.registry import abilities
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 STEPS = abilities()
 Saved = tuple[dict[str, bytes], dict[str, int], dict[str, dict[str, Any]]]
@@ -142,9 +143,9 @@ class Events:
         peer_id, volume = self.id_of(host), self.api.view().volume("v")
         ids = {self.api.view().host(brick.peer_id): brick.id for brick in volume.bricks()}
         rollback = Rollback(lacks=Generation(), held=True, owner=ids.get(owner, owner))
-        suspect = Suspect(volume="v", rollback=rollback)
+        suspect = RestoredCopy(volume="v", rollback=rollback)
         bricks = {brick.id: suspect for brick in volume.bricks() if brick.peer_id == peer_id}
-        self.api.put(suspect_copies.key_of(peer_id), suspect_copies.Suspects(bricks=bricks))
+        self.api.put(restored_copies.key_of(peer_id), restored_copies.RestoredCopies(bricks=bricks))
 
     def left_behind(self, host: str) -> None:
         """Restore the other bricks of volume v without the peer's."""

@@ -9,13 +9,13 @@ from msgspec.structs import replace
 from rest_kit import MemoryApi
 
 from gd2raft.core import kv, model
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
 from gd2raft.features.check import problem_lists, records
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.rules.plan import Site
 from gd2raft.features.check.rules.verdicts import verdict
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 
 def store_check(api: MemoryApi, volume: model.Volume, bad: model.Brick) -> str:

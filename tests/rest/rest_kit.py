@@ -29,7 +29,9 @@ from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, marks
 from gd2raft.core.pool.links import Link, Pair, State, Survey
 from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.daemon.admission import graph_switch
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.event_loop import Loop
@@ -37,15 +39,8 @@ from gd2raft.daemon.registry import commands, registry
 from gd2raft.daemon.simulation import DaemonSimulation
 from gd2raft.features.quota.commands.limit import QuotaSetLimit
 from gd2raft.features.quota.commands.remove import QuotaRemove
-from gd2raft.rest.backend import (
-    Answered,
-    BrickFacts,
-    Compacted,
-    Limits,
-    PeerReports,
-    RequestContext,
-    SizeInfo,
-)
+from gd2raft.queries.kind import Answered
+from gd2raft.rest.backend import Compacted, Limits, PeerReports
 from gd2raft.rest.server import RestServer
 from gd2volgen.tables import option_table
 

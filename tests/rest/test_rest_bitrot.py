@@ -6,7 +6,7 @@ import pytest
 from rest_kit import OTHER, PEER, Rest
 from volumes_kit import code_of, good, started
 
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 

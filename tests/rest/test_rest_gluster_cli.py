@@ -11,6 +11,7 @@ import msgspec
 import pytest
 from rest_kit import OTHER, PEER, Rest
 
+from gd2raft.core.volumes.brick_facts import BrickFacts
 from gd2raft.daemon.registry import registry
 from gd2raft.features.quota.conf_file import HEADER
 from gd2raft.features.quota.gluster_list import write
@@ -19,7 +20,6 @@ from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.get_state import brick_lines
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.gluster_cli.volume_info import described
-from gd2raft.rest.backend import BrickFacts
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo
 from gd2raft.sunrpc.backend import Caller, ConnectionInfo
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict

@@ -8,7 +8,8 @@ from gd2raft.core.findings import ASKED_MAX, catalog
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, Conditions, key_of
 from gd2raft.core.monitoring.report.brief import EXAMPLES_MAX
 from gd2raft.core.pool import new_pool
-from gd2raft.rest.backend import BrickFacts, PeerReports
+from gd2raft.core.volumes.brick_facts import BrickFacts
+from gd2raft.rest.backend import PeerReports
 
 
 def health(rest: Rest) -> dict:

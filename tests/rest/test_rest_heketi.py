@@ -14,7 +14,7 @@ from gd2raft.core import kv, model
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.heketi import Operation, Outcome
-from gd2raft.rest.backend import BrickFacts
+from gd2raft.core.volumes.brick_facts import BrickFacts
 
 pytestmark = pytest.mark.fast
 

@@ -27,8 +27,8 @@ from gd2raft.core import model, plan
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.heketi import Operation
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.features.snapshot.records import Snapshot
-from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.heketi import requests
 from gd2raft.rest.heketi.queue import WAITING_MAX
 from gd2raft.rest.heketi.replies import Invalid, NotOffered

@@ -13,8 +13,8 @@ from rest_kit import Rest
 from volumes_kit import good, started
 
 import gd2raft
-from gd2raft.core.volumes.options import default_of
-from gd2raft.core.volumes.own_options import OWN_OPTIONS
+from gd2raft.core.options.options import default_of
+from gd2raft.core.options.own_options import OWN_OPTIONS
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

@@ -3,7 +3,7 @@
 import pytest
 from rest_kit import PEER, Rest
 
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 
 def pages(rest: Rest, path: str, limit: int):

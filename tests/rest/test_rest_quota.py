@@ -10,7 +10,7 @@ from volumes_kit import code_of, good, started
 from gd2raft.core import model
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.features.quota import records as quotas
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 

@@ -4,7 +4,7 @@ import pytest
 from rest_kit import OTHER, PEER, Rest
 from volumes_kit import V1, bricks_of, code_of, good, started
 
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
 pytestmark = pytest.mark.fast
 

@@ -5,7 +5,7 @@ from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.transactions.phases import Phase, Transaction
-from gd2raft.rest.backend import BrickFacts, SizeInfo
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 
 
 def test_ping_needs_no_token(rest: Rest) -> None:

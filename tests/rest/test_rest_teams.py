@@ -10,13 +10,13 @@ from users_kit import added
 from gd2raft.core import events, model
 from gd2raft.core.events import Event
 from gd2raft.core.storage.disk_copies import CopyDamage, DiskCopy
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.capacity.disks import Measured
 from gd2raft.features.capacity.history import DAY_S, Sample
 from gd2raft.features.capacity.snapshot_space import Held
 from gd2raft.features.snapshot.records import Snapshot
 from gd2raft.queries.kind import Answered
-from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 pytestmark = pytest.mark.fast
 TEAM = {

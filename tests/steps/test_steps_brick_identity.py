@@ -16,7 +16,7 @@ from gd2raft.commands.step_kinds import AdoptBrick, HoldBrick, InheritBrick, Mar
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.generations import search, stamp_file
+from gd2raft.gluster.restored_bricks import search, stamp_file
 from gd2raft.steps import brick_identity
 from gd2raft.steps.step import RunningBrick, StepFailed
 

@@ -13,9 +13,9 @@ import pytest
 from brick_kit import OTHER, OURS, Place, mark, picture
 
 from gd2raft.core import model
+from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import INDICES
-from gd2raft.core.volumes.generations import Stamp
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 from gd2raft.process import procfs
 from gd2raft.steps import brick_paths, brick_use
 from gd2raft.steps.step import RunningBrick, StepFailed

@@ -14,8 +14,8 @@ from gd2raft.brick.marks import EC_VERSION
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.commands.step_kinds import CompareBricks
+from gd2raft.core.copies.copy_comparison import Member
 from gd2raft.core.volumes.brick_layout import STAMP
-from gd2raft.core.volumes.copy_comparison import Member
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.queries.kind import Answered

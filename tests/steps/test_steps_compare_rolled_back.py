@@ -15,11 +15,11 @@ from gd2raft.brick import heal_index, marks, pending_marks, shared_attributes
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.commands.step_kinds import CompareBricks
+from gd2raft.core.copies.content_comparison import Depth
+from gd2raft.core.copies.copy_comparison import Member
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.core.volumes.content_comparison import Depth
-from gd2raft.core.volumes.copy_comparison import Member
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.daemon.controllers.reverted_bricks import limit_names, still_holds
+from gd2raft.daemon.controllers.restored_bricks.set_comparison import limit_names, still_holds
 from gd2raft.gluster.evidence import brick_listing
 from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_compare

@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from gd2raft.config import Config
+from gd2raft.conversions import missed_copies
 from gd2raft.core import model, plan
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.storage import disk_copies
@@ -19,7 +20,6 @@ from gd2raft.features.snapshot import records as stored
 from gd2raft.features.snapshot.glusterd_copies import OwnDisks
 from gd2raft.gluster import glusterd_directory
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
-from gd2raft.migrations import missed_copies
 from gd2raft.mount_table import Mount
 from gd2raft.takeover import back, check, logical_volumes, records, snapshots, snapshots_back
 from gd2raft.takeover.journal import TakeoverRefused

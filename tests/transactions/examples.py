@@ -17,11 +17,12 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import ABSENT, Commit, Expect, KeyValueState, Operation, Put
 from gd2raft.core.plan import Change, Ids, Plan, View, make_commit, put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.restored_bricks import brick_lists, restored_copies
+from gd2raft.core.restored_bricks.generations import Generation, Rollback, emptied
 from gd2raft.core.security import volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
-from gd2raft.core.volumes import brick_lists, jobs, suspect_copies
-from gd2raft.core.volumes.generations import Generation, Rollback, emptied
+from gd2raft.core.volumes import jobs
 from gd2raft.daemon.registry import commands, registry
 from gd2volgen.tables import option_table
 
@@ -121,9 +122,11 @@ def an_undo_left_to_node3(state: KeyValueState) -> None:
 def rolled_back(state: KeyValueState) -> None:
     """Record that the second brick of v1 is kept offline."""
     brick = list(View(state).volume("v1").bricks())[1]
-    suspect = suspect_copies.Suspect(volume="v1", rollback=Rollback(lacks=Generation(), held=True))
-    record = model.dump(suspect_copies.Suspects(bricks={brick.id: suspect}))
-    apply(state, Commit(put=(Put(suspect_copies.key_of(brick.peer_id), record),)))
+    suspect = restored_copies.RestoredCopy(
+        volume="v1", rollback=Rollback(lacks=Generation(), held=True)
+    )
+    record = model.dump(restored_copies.RestoredCopies(bricks={brick.id: suspect}))
+    apply(state, Commit(put=(Put(restored_copies.key_of(brick.peer_id), record),)))
 
 
 def later_brick_list(state: KeyValueState) -> None:

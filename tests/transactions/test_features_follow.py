@@ -18,11 +18,12 @@ from pool_kit import Pool, peer_id
 from snapshot_kit import do
 
 from gd2raft.core import model
+from gd2raft.core.copies import refills
 from gd2raft.core.monitoring.health_checks import findings
 from gd2raft.core.monitoring.observations import PoolObservation
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.users import EVERYTHING
-from gd2raft.core.volumes import jobs, refills
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as check

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from searches import sample_of
 from volfiles import check_graph, parsed, raw, volume
 
-from gd2raft.core.volumes.options import OptionRefused, validate
+from gd2raft.core.options.options import OptionRefused, validate
 from gd2volgen import (
     DescriptionError,
     all_volfiles,

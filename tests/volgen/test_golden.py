@@ -11,7 +11,7 @@ import pytest
 from searches import LONG
 from volfiles import Parsed, check_graph, differences, parsed, volume
 
-from gd2raft.core.volumes.options import glusterd_defaults
+from gd2raft.core.options.options import glusterd_defaults
 from gd2volgen import Description, all_volfiles, decode
 
 pytestmark = pytest.mark.fast

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from gd2raft.core.volumes.options import OptionRefused, default_of, resolve
+from gd2raft.core.options.options import OptionRefused, default_of, resolve
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

@@ -7,8 +7,8 @@ import pytest
 
 import gd2raft
 import gd2volgen
-from gd2raft.core.volumes.option_effects import NO_EFFECT, why_no_effect, without_effect
-from gd2raft.core.volumes.options import Option
+from gd2raft.core.options.ineffective_options import NO_EFFECT, why_no_effect, without_effect
+from gd2raft.core.options.options import Option
 from gd2volgen.tables import option_table
 
 pytestmark = pytest.mark.fast

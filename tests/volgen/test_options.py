@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import CHARACTERS, sample_of
 
-from gd2raft.core.volumes.options import (
+from gd2raft.core.options.options import (
     OptionRefused,
     check_together,
     default_of,

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from gd2raft.core.volumes.options import Option, OptionRefused, default_of, find
+from gd2raft.core.options.options import Option, OptionRefused, default_of, find
 from gd2volgen import render
 from gd2volgen.description import Description, DescriptionError, decode
 from gd2volgen.tables import option_table

@@ -10,7 +10,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
-from gd2raft.core.volumes.options import goes_into_volfiles, unsafe_in_volfile
+from gd2raft.core.options.options import goes_into_volfiles, unsafe_in_volfile
 
 NAME_MAX = 255
 BRICKS_MAX = 10_000

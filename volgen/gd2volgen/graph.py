@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
+from gd2raft.core.options.client_addresses import as_glusterfs_reads
+from gd2raft.core.options.option_values import ValueRefused, size_bytes
+from gd2raft.core.options.options import is_on, user_xlators
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
-from gd2raft.core.volumes.option_values import ValueRefused, size_bytes
-from gd2raft.core.volumes.options import is_on, user_xlators
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2volgen.description import BrickDescription, Description, Subvol
 from gd2volgen.tables import Layer, graph_table, option_table, targets

@@ -10,7 +10,7 @@ from importlib import resources
 
 lazy import jinja2
 
-from gd2raft.core.volumes.options import is_on
+from gd2raft.core.options.options import is_on
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2volgen import graph
 from gd2volgen.description import BrickDescription, Description

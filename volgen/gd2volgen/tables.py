@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from gd2raft.core.options.options import Option, OptionTable, with_defaults_of_11
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
-from gd2raft.core.volumes.options import Option, OptionTable, with_defaults_of_11
 
 GRAPHS = ("brick", "client", "rebalance", "shd", "quotad", "snapd", "bitd", "scrub", "quota-client")
 GRAPHS_BY_DEFAULT = ("brick", "client", "rebalance", "shd", "quotad")

@@ -13,7 +13,7 @@ from gd2cli.problems import Problem
 from gd2cli.settings import Settings
 from gd2cli.transport.client import Client
 from gd2cli.transport.wire import Endpoint, Tls
-from gd2raft.core.volumes.option_values import TRUE_WORDS
+from gd2raft.core.options.option_values import TRUE_WORDS
 from gd2raft.memory_files import memory_file
 
 SECRET_KEYS = ("user", "secret", "ca.crt")

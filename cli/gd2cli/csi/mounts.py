@@ -22,7 +22,8 @@ from gd2cli.csi.handles import Handle
 from gd2cli.transport.wire import Endpoint
 from gd2raft import mount_table
 from gd2raft.core import model
-from gd2raft.core.volumes import mount_lines, multi_client, read_mostly
+from gd2raft.core.options import multi_client, read_mostly
+from gd2raft.core.volumes import mount_lines
 
 TEMPORARY = Path("/run/gd2raft-csi")
 LOGS = Path("/var/log/glusterfs")

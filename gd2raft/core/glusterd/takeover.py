@@ -14,11 +14,13 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.options import own_bricks
+from gd2raft.core.options.client_addresses import as_glusterfs_reads
 from gd2raft.core.plan import Refused, Unavailable, View
 from gd2raft.core.pool import server_quorum
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.storage import disk_copies
-from gd2raft.core.volumes import jobs, own_bricks, suspect_copies
-from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted
 
 KEY = "takeover"
@@ -138,8 +140,8 @@ def against_going_back(view: model.View) -> Iterator[str]:
                 f"a brick of volume {name} is being reset (gd2 volume reset-brick "
                 f"{name} ... commit)"
             )
-        for brick, _ in suspect_copies.of_volume(view, volume):
-            refill = suspect_copies.command(view, volume, brick, "refill")
+        for brick, _ in restored_copies.of_volume(view, volume):
+            refill = restored_copies.command(view, volume, brick, "refill")
             yield f"glusterd would start a stale brick of volume {name} ({refill})"
         for option, value in options_for_glusterd(view, volume).items():
             if len(f"{option}={value}".encode()) > LINE_BYTES_MAX:

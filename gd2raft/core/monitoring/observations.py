@@ -14,7 +14,8 @@ from gd2raft.core.monitoring.clients.client_reports import Reports
 from gd2raft.core.monitoring.conditions import POOL, Condition, of_peers
 from gd2raft.core.monitoring.network.reachability import Probes
 from gd2raft.core.pool.links import Survey
-from gd2raft.core.volumes import jobs, suspect_copies
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.volumes import jobs
 
 StoredConditions = Mapping[tuple[str, str, str], Condition]
 """The stored conditions, by code, owner (a peer's id or POOL) and name."""
@@ -140,7 +141,7 @@ class ObservedView(model.View):
         down = {each.brick: "its disk has failed" for each in self.with_code(DISK_FAILED.name)}
         down |= self.seen.bricks_down
         down |= {each.brick: each.why for each in self.with_code(BRICK_OFFLINE.name)}
-        down |= suspect_copies.held_bricks(self)
+        down |= restored_copies.held_bricks(self)
         return down
 
     @cached_property

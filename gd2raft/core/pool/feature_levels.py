@@ -5,7 +5,7 @@ stores its level in model.Cluster.feature_level. The leader raises the level onc
 supports the new one, and the level never decreases. It is independent of the op-version, which
 belongs to GlusterFS and describes what clients and bricks support.
 
-To gate a feature:
+To hold a feature back:
 
 1. Add its name and the level of its release to `FEATURES`.
 2. Check the level before you store or send anything that an old daemon cannot read. In a command's
@@ -16,8 +16,8 @@ To gate a feature:
    If the old behaviour is an acceptable fallback, call `enabled` instead.
 3. Reading needs no check, because the data is only stored once the level allows it.
 
-A new field that old daemons can ignore needs no gate, because they preserve unknown fields
-(model.dump). Each release adds at most one level, and deletes the gates of the previous release.
+A new field that old daemons can ignore needs no level, because they preserve unknown fields
+(model.dump). Each release adds at most one level, and deletes the checks of the previous release.
 
 A daemon reports its level in its list of step names (`marks`). Every daemon rewrites that list at
 startup, even one that predates feature levels, so a downgraded peer is detected.
@@ -53,7 +53,7 @@ FEATURES: Mapping[str, int] = {
     # It would take the archiving of old events for a change that an administrator has made.
     "audit-trail": 12,
 }
-"""The gated features, each with the level `OLDEST_LEVEL + 1`.
+"""The features that wait for a level, each with the level `OLDEST_LEVEL + 1`.
 
 A comment above each entry says what a daemon of the previous release would do wrong.
 """

@@ -5,10 +5,12 @@ change (store/raft/history.py). A key that is missing here only makes that decis
 """
 
 from gd2raft.core import model
+from gd2raft.core.copies import refills
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.events import webhooks
+from gd2raft.core.restored_bricks import brick_lists, misplaced, restored_copies
 from gd2raft.core.transactions import walks
-from gd2raft.core.volumes import brick_lists, jobs, misplaced, refills, suspect_copies
+from gd2raft.core.volumes import jobs
 
 HOUSEKEEPING = (
     model.EVENTS,
@@ -19,7 +21,7 @@ HOUSEKEEPING = (
     model.LEFTOVERS,
     walks.WALKS,
     conditions.FOUND,
-    suspect_copies.SUSPECTS,
+    restored_copies.RESTORED_COPIES,
     misplaced.STRAYS,
     brick_lists.BRICK_LISTS,
     webhooks.REACHED,

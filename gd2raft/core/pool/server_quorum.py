@@ -14,8 +14,8 @@ import enum
 import math
 
 from gd2raft.core import model
+from gd2raft.core.options.option_values import percentage
 from gd2raft.core.plan import Plan, Refused, View
-from gd2raft.core.volumes.option_values import percentage
 
 TYPE, RATIO = "cluster.server-quorum-type", "cluster.server-quorum-ratio"
 GRACE_S = 22.0

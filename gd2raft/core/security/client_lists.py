@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
-from gd2raft.core.volumes import client_addresses
-from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, SSL_ALLOW
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options import client_addresses
+from gd2raft.core.options.client_addresses import ALLOW, REJECT, SSL_ALLOW
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 
 FEATURE = "client-lists"

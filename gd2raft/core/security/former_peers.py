@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.addresses import identifies
+from gd2raft.core.options import client_addresses
 from gd2raft.core.security import client_lists, exposure, secret_rotation
 from gd2raft.core.security.peer_access import ip_addresses
-from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 
 FORMER_PEERS = "former-peers/"

@@ -7,6 +7,8 @@ import hmac
 
 CHALLENGE, PROOF = "X-Gluster-Challenge", "X-Gluster-Proof"
 CHALLENGE_CHARS_MAX = 64
+LINK_TEST_AGENT = "gd2raft-link-test"
+"""Other peers send this User-Agent when they test their links. Their pings are not logged."""
 
 
 def proof(pool_key: bytes, peer_id: str, challenge: str) -> str:

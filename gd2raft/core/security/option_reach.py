@@ -6,8 +6,8 @@ number or one of a few words is listed only if it reaches beyond the volume.
 
 from collections.abc import Mapping
 
+from gd2raft.core.options.options import USER_XLATOR, is_user_option
 from gd2raft.core.security.inputs import Reach
-from gd2raft.core.volumes.options import USER_XLATOR, is_user_option
 
 SECRET_OPTIONS = frozenset({"features.s3plugin-keyid", "features.s3plugin-seckey"})
 """The options whose values are hidden. secret_options.py hides them."""

@@ -15,10 +15,10 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address, is_loopback
+from gd2raft.core.options import client_addresses, own_bricks
+from gd2raft.core.options.client_addresses import ALLOW, LOOPBACK, SSL_ALLOW
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.security import client_lists, volume_tls
-from gd2raft.core.volumes import client_addresses, own_bricks
-from gd2raft.core.volumes.client_addresses import ALLOW, LOOPBACK, SSL_ALLOW
-from gd2raft.core.volumes.option_values import truth
 
 
 def is_squashed(volume: model.Volume) -> bool:

@@ -9,9 +9,9 @@ admits every address. Otherwise the user gets a warning.
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.options.client_addresses import ALLOW, REJECT, SSL_ALLOW, as_glusterfs_reads
 from gd2raft.core.security import former_peers
 from gd2raft.core.security.client_lists import NOBODY
-from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, SSL_ALLOW, as_glusterfs_reads
 
 
 def noted(before: model.Volume, after: model.Volume) -> model.Volume:

@@ -10,9 +10,9 @@ import re
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.options import client_addresses, protections
+from gd2raft.core.options.client_addresses import ALLOW, SSL_ALLOW
 from gd2raft.core.security.client_lists import NOBODY
-from gd2raft.core.volumes import client_addresses, protections
-from gd2raft.core.volumes.client_addresses import ALLOW, SSL_ALLOW
 
 
 def are_required(volume: model.Volume) -> bool:

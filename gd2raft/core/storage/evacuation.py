@@ -10,15 +10,15 @@ from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability, new_copies
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.rating import Fault, copies_of
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS, BRICK_OFFLINE, DISK_FAILED
+from gd2raft.core.options.option_values import integer
 from gd2raft.core.storage import device_choice, devices
 from gd2raft.core.storage.placement import Spot, cost
-from gd2raft.core.volumes import availability, new_copies
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.option_values import integer
-from gd2raft.core.volumes.rating import Fault, copies_of
 
 PER_PEER = "evacuation.per-peer"
 PER_PEER_DEFAULT = 2

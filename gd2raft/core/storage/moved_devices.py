@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.findings import Advice
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device
-from gd2raft.core.volumes import suspect_copies
 
 
 def after_move(view: model.View, device: Device, peer_id: str, path: str) -> list[Device]:
@@ -29,7 +29,7 @@ def volumes_on(view: model.View, moved: Sequence[Device]) -> list[model.Volume]:
 def is_rolled_back(view: model.View, device: Device) -> bool:
     """Return whether a brick shows that the disk at the device's own place is an older copy."""
     bricks = (brick for volume in volumes_on(view, [device]) for brick in volume.bricks())
-    return any(brick.device == device.id and suspect_copies.find(view, brick) for brick in bricks)
+    return any(brick.device == device.id and restored_copies.find(view, brick) for brick in bricks)
 
 
 def with_devices(volume: model.Volume, moved: Sequence[Device]) -> model.Volume:

@@ -11,8 +11,8 @@ Keys:
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
+from gd2raft.core.copies import new_copies
 from gd2raft.core.storage import device_choice, devices
-from gd2raft.core.volumes import new_copies
 
 ORDERS = f"{model.FEATURES}drain/moves/"
 

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import availability
 from gd2raft.core.wording import listed
 
 NAMED_MAX = 4

@@ -1,1 +1,1 @@
-"""Rules about volumes: options, availability, healing, jobs."""
+"""Rules about volumes: their jobs, mounts, services and files on bricks."""

@@ -5,10 +5,10 @@ consist of the compressed stream, and the job would count no failure.
 """
 
 from gd2raft.core import model
+from gd2raft.core.options.option_conflicts import COMPRESSION
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import Refused
 from gd2raft.core.volumes import jobs
-from gd2raft.core.volumes.option_conflicts import COMPRESSION
-from gd2raft.core.volumes.option_values import truth
 
 DANGER = f"with {COMPRESSION} on, a migration destroys the files that it moves"
 

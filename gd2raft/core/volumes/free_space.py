@@ -15,8 +15,8 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.options import option_values
 from gd2raft.core.storage.placement import shown
-from gd2raft.core.volumes import option_values
 from gd2raft.core.wording import listed
 
 RESERVE = ("storage.reserve", "1")

@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import OptionTable
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import OptionTable
 
 GLUSTERFS_11 = 110000
 NEWEST = GLUSTERFS_11

@@ -12,7 +12,8 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.model import Record
-from gd2raft.core.volumes import name_search, second_set
+from gd2raft.core.options import name_search
+from gd2raft.core.volumes import second_set
 
 JOBS = "jobs/"
 RESULTS = "job-results/"

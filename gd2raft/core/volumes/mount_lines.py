@@ -8,8 +8,8 @@ import shlex
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.volumes import multi_client, protections
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
+from gd2raft.core.options import multi_client, protections
+from gd2raft.core.options.options import ADDRESS_FAMILY
 
 BACKUP_SERVERS_MAX = 2
 OVER_IPV6 = "xlator-option=*.address-family=inet6"

@@ -10,10 +10,10 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.name_search import HASH_PATTERNS
-from gd2raft.core.volumes.option_conflicts import ORDERED
-from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.ineffective_options import SHARD, UNSHARDED
+from gd2raft.core.options.name_search import HASH_PATTERNS
+from gd2raft.core.options.option_conflicts import ORDERED
+from gd2raft.core.options.option_values import truth
 
 """The health code for a brick that is served under settings that do not fit its files."""
 LAYOUT_NAME = "cluster.dht-xattr-name"

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 
 
 class VolumeService(msgspec.Struct, frozen=True):

@@ -7,8 +7,8 @@ from gd2raft.commands.volume_profile_start import VolumeProfileStart
 from gd2raft.commands.volume_profile_stop import VolumeProfileStop
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import goes_into_volfiles
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import goes_into_volfiles
 from gd2raft.extension import read_only
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext

@@ -18,8 +18,7 @@ from gd2raft.core.addresses import canonical, hosts_of, is_loopback
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.guards.harms import Concern, Harm, Kind
 from gd2raft.core.monitoring.network.reachability import VolumeClients
-from gd2raft.core.security import client_lists
-from gd2raft.core.volumes.client_addresses import (
+from gd2raft.core.options.client_addresses import (
     ALLOW,
     LOOPBACK,
     REJECT,
@@ -27,9 +26,10 @@ from gd2raft.core.volumes.client_addresses import (
     directories_for,
     host_names,
 )
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import goes_into_volfiles
-from gd2raft.core.volumes.own_bricks import rejected_peers
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.options.options import goes_into_volfiles
+from gd2raft.core.options.own_bricks import rejected_peers
+from gd2raft.core.security import client_lists
 from gd2raft.core.wording import listed
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.rule import Caller, Rule

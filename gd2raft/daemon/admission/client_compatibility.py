@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksChanged, OptionsChanged
 from gd2raft.core.guards.harms import Harm, Kind
+from gd2raft.core.options import options
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import needed_of_clients, release
 from gd2raft.core.wording import listed
 from gd2raft.extension.rule import Caller, Rule

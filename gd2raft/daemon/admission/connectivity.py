@@ -15,8 +15,8 @@ from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates
+from gd2raft.core.options.options import ADDRESS_FAMILY
 from gd2raft.core.plan import CommandError, Refused
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission

@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import Iterable
 
 from gd2raft.core import model
+from gd2raft.core.copies.availability import can_spare, usable
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.guards.consent import Consent, is_accepted, settle
 from gd2raft.core.guards.effects import BricksGivenUp, NewGraph
@@ -19,7 +20,6 @@ from gd2raft.core.plan import Plan
 from gd2raft.core.transactions.simulation import view_after
 from gd2raft.core.unknown import at_least
 from gd2raft.core.volumes import open_files
-from gd2raft.core.volumes.availability import can_spare, usable
 from gd2raft.core.volumes.open_files import OpenFiles
 from gd2raft.core.wording import listed
 from gd2raft.daemon.admission.guards import Guards

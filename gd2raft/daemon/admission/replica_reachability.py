@@ -15,8 +15,8 @@ from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksFilled
 from gd2raft.core.monitoring.network.reachability import MEMBERS_MAX, NEWCOMERS_MAX
+from gd2raft.core.options.options import ADDRESS_FAMILY
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext

@@ -3,7 +3,7 @@
 from gd2raft.core import model
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.guards.harms import Harm, Kind
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 

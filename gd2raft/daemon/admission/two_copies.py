@@ -4,10 +4,10 @@ Two copies cannot give both. The quorum is no default, because it stops the volu
 first brick is offline. The choice is made once, so no later command asks again.
 """
 
+from gd2raft.core.copies import availability
 from gd2raft.core.guards.consent import TWO_COPIES
 from gd2raft.core.guards.effects import BricksChanged
 from gd2raft.core.guards.harms import Harm, Kind
-from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext

@@ -10,9 +10,9 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.guards.effects import OptionsChanged
+from gd2raft.core.options import tcp_timeouts
+from gd2raft.core.options.options import user_xlators
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes import tcp_timeouts
-from gd2raft.core.volumes.options import user_xlators
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext

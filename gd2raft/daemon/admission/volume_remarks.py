@@ -3,19 +3,15 @@
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.effects import BricksChanged, FilesMigrated, OptionsChanged
+from gd2raft.core.options import protections, read_mostly, tcp_timeouts
+from gd2raft.core.options.ineffective_options import awaiting_restart, moving_bricks, without_effect
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.security import client_lists, removed_acls, volume_tls
 from gd2raft.core.unknown import at_least
-from gd2raft.core.volumes import (
-    availability,
-    careful_migration,
-    protections,
-    read_mostly,
-    tcp_timeouts,
-)
-from gd2raft.core.volumes.option_effects import awaiting_restart, moving_bricks, without_effect
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes import careful_migration
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import listed
 from gd2raft.extension.rule import Caller, Rule

@@ -29,9 +29,13 @@ from gd2raft.commands.new_bricks import prepare_step
 from gd2raft.commands.volume_replace_brick import COMMAND as REPLACE
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers, new_copies
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.rating import Fault, without_damage
 from gd2raft.core.kv import ABSENT, Event, Expect
 from gd2raft.core.plan import CommandError, Moved, delete, make_commit, put
 from gd2raft.core.records import Drain
+from gd2raft.core.restored_bricks import misplaced
 from gd2raft.core.storage import (
     device_choice,
     devices,
@@ -43,9 +47,6 @@ from gd2raft.core.storage import (
 )
 from gd2raft.core.storage.devices import Device, Hold, Space, State
 from gd2raft.core.storage.drains import Cause, Order, Reason
-from gd2raft.core.volumes import heal_blockers, misplaced, new_copies
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext

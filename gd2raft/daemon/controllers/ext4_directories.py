@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import structlog
 
 from gd2raft.core import model
-from gd2raft.core.volumes import own_options, protections
-from gd2raft.core.volumes.protections import SYNC_NAMES
+from gd2raft.core.options import own_options, protections
+from gd2raft.core.options.protections import SYNC_NAMES
 from gd2raft.devices import durable_names
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext

@@ -17,8 +17,8 @@ from gd2raft.gluster.fragments import holds, reports
 from gd2raft.gluster.fragments.examination import Examination
 from gd2raft.gluster.fragments.holds import Fragment
 from gd2raft.gluster.fragments.survivors import Survivors, TooFew
-from gd2raft.gluster.generations.gate import Gate
-from gd2raft.gluster.generations.local_brick import LocalBrick
+from gd2raft.gluster.restored_bricks.local_brick import LocalBrick
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.healing import assistance
 from gd2raft.tasks import loop_time
 
@@ -48,7 +48,7 @@ class _Unfinished(dict[str, Examination]):
 
 async def before_start(context: FeatureContext, path: str) -> None:
     """Examine a brick whose process is about to start. No failure keeps it offline."""
-    if (local := context.instance(Gate).bricks.at(path)) and local.volume.kind == "disperse":
+    if (local := context.instance(StartCheck).bricks.at(path)) and local.volume.kind == "disperse":
         with contextlib.suppress(OSError):
             await _examine(context, local)
         context.wake(CONTROLLER.name, local.volume.name)
@@ -60,7 +60,10 @@ async def _examine(context: FeatureContext, local: LocalBrick) -> None:
     path, complete = local.brick.path, False
     since = await reports.lost_since(context, stamp)
     subvol = next(subvol for subvol in local.volume.subvols if local.brick in subvol.bricks)
-    ask, patience_s = context.instance(Gate).exchange.ask_peer, 0 if since is None else PATIENCE_S
+    ask, patience_s = (
+        context.instance(StartCheck).exchange.ask_peer,
+        0 if since is None else PATIENCE_S,
+    )
     survivors = Survivors(ask, local.volume.name, subvol, stamp, patience_s, context.online)
     work, why = Examination(context, path, survivors), "some files could not be compared"
     try:
@@ -99,12 +102,12 @@ async def _list_directories(context: FeatureContext, path: str) -> float | None:
             if not await work.list_directories():
                 return LOOK_S
         del context.instance(_Unfinished)[path]
-        _record(context, context.instance(Gate).bricks.at(path), work.listed - before)
+        _record(context, context.instance(StartCheck).bricks.at(path), work.listed - before)
     return None
 
 
 async def _release_holds(context: FeatureContext, key: Key) -> float | None:
-    path, bricks = key.part, context.instance(Gate).bricks
+    path, bricks = key.part, context.instance(StartCheck).bricks
     listing, needed, began = holds.held(path), False, loop_time()
     try:
         while (gfids := await context.disks.run(path, _some, listing)) and (own := bricks.at(path)):

@@ -16,6 +16,8 @@ import structlog
 
 from gd2raft.certificates.service_tls import ServiceTls, Shown
 from gd2raft.config import Config
+from gd2raft.conversions import stored_state
+from gd2raft.conversions.controllers import of_features as conversions_of
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes, volumes_in
@@ -25,7 +27,7 @@ from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
 from gd2raft.daemon import heap
 from gd2raft.daemon.admission import built_in, graph_switch
-from gd2raft.daemon.admission.gate import Gate
+from gd2raft.daemon.admission.intake import Intake
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
@@ -34,17 +36,19 @@ from gd2raft.daemon.controllers import (
     ext4_directories,
     fragments,
     key_rotation,
-    later_brick_lists,
     layout_graphs,
     mount_restrictions,
-    old_files,
-    reverted_bricks,
-    rolled_back_bricks,
     self_heal,
     stale_volfiles,
-    stray_bricks,
 )
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.controllers.restored_bricks import (
+    later_brick_lists,
+    old_files,
+    publication,
+    set_comparison,
+    stray_bricks,
+)
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
@@ -71,8 +75,6 @@ from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.healing import controller as healing
-from gd2raft.migrations import stored_state
-from gd2raft.migrations.controllers import of_features as conversions_of
 from gd2raft.observe.bricks import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.history.recovery_listener import RecoveryListener
@@ -223,8 +225,8 @@ class Parts:
             ),
         )
         admission = self._make_admission(config, pool)
-        gate = Gate(pool, admission, self.registry)
-        self.local.context.connect_gate(gate)
+        intake = Intake(pool, admission, self.registry)
+        self.local.context.connect_intake(intake)
         self.api = DaemonApi(
             config,
             pool,
@@ -232,7 +234,7 @@ class Parts:
             self.local.gluster,
             self.local.queries,
             admission,
-            gate,
+            intake,
             self.machine,
             self.link.tokens,
             self.network,
@@ -330,8 +332,8 @@ class Parts:
     def _make_controllers(self) -> None:
         own: tuple[AnyController, ...] = (
             Evacuation().controller(),
-            rolled_back_bricks.CONTROLLER,
-            reverted_bricks.CONTROLLER,
+            publication.CONTROLLER,
+            set_comparison.CONTROLLER,
             old_files.CONTROLLER,
             stray_bricks.CONTROLLER,
             later_brick_lists.CONTROLLER,

@@ -8,23 +8,22 @@ import structlog
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
-from gd2raft.daemon.controllers import (
-    fragments,
+from gd2raft.daemon.controllers import fragments, layout_graphs
+from gd2raft.daemon.controllers.restored_bricks import (
     later_brick_lists,
-    layout_graphs,
-    reverted_bricks,
-    rolled_back_bricks,
+    publication,
+    set_comparison,
 )
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
 from gd2raft.daemon.volume_queries import VolumeQueries
-from gd2raft.gluster.generations.counter import Counter
-from gd2raft.gluster.generations.exchange import Exchange
-from gd2raft.gluster.generations.gate import Gate
 from gd2raft.gluster.rebalance.half_moved import HalfMoved
 from gd2raft.gluster.rebalance.workers import Workers
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.gluster.restored_bricks.counter import Counter
+from gd2raft.gluster.restored_bricks.exchange import Exchange
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
@@ -96,7 +95,7 @@ class GlusterParts:
             processes=self.processes,
             features=self.features,
             misplaced=lambda: self._network.mover.misplaced() or pool.member.superseded,
-            stale=self.context.instance(Gate).holds,
+            stale=self.context.instance(StartCheck).holds,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
             may_mean=self._network.names.may_mean,
@@ -120,20 +119,20 @@ class GlusterParts:
 
     def _make_generations(self) -> None:
         """Create the parts that keep a rolled-back brick offline."""
-        gate = self.context.instance(Gate)
-        gate.exchange = Exchange(gate.bricks, self.queries.ask_for_clients)
-        gate.bricks.on_verdict = self._publish_verdicts
-        self.generations = Counter(self.context, gate.bricks, gate.exchange)
-        self.queries.add(gate.exchange.query)
+        start_check = self.context.instance(StartCheck)
+        start_check.exchange = Exchange(start_check.bricks, self.queries.ask_for_clients)
+        start_check.bricks.on_verdict = self._publish_verdicts
+        self.generations = Counter(self.context, start_check.bricks, start_check.exchange)
+        self.queries.add(start_check.exchange.query)
         self.processes.admit_with(self._admit)
 
     def _publish_verdicts(self) -> None:
-        self.context.wake(rolled_back_bricks.NAME)
-        self.context.wake(reverted_bricks.NAME)
+        self.context.wake(publication.NAME)
+        self.context.wake(set_comparison.NAME)
         self.context.wake(later_brick_lists.NAME)
 
     async def _admit(self, brick_path: str) -> int:
-        port = await self.context.instance(Gate).admit(brick_path)
+        port = await self.context.instance(StartCheck).admit(brick_path)
         await fragments.before_start(self.context, brick_path)
         return port
 

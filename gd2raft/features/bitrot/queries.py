@@ -8,7 +8,7 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.bitrot.services import SCRUBBER
 from gd2raft.gluster.diagnostics.profile import whole
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed, VolumeAction
 from gd2raft.sunrpc.brickop import BrickOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -95,4 +95,4 @@ def _corrupted(text: str) -> Corrupted:
 
 
 SCRUB_STATUS = Query("scrub-status", status)
-SCRUB_NOW = Query("scrub-ondemand", ondemand, members_only=True)
+SCRUB_NOW = VolumeAction("scrub-ondemand", ondemand)

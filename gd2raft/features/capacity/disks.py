@@ -8,12 +8,12 @@ import msgspec
 
 from gd2raft import mount_table
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.capacity.history import History, Sample
 from gd2raft.features.capacity.snapshot_space import Held, SnapshotSpace
 from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, space_of
 from gd2raft.gluster.diagnostics.query import PeerQuery
-from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 QUERY_S = 5.0
 ONLY_BRICKS = {"file_systems": False}

@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.features.capacity.history import DAY_S, Sample
 from gd2raft.features.capacity.snapshot_space import Held
 from gd2raft.gluster.brick_status import copy_sets
-from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 
 def held_by_snapshots(volume: model.Volume, held: Iterable[Held]) -> int | None:

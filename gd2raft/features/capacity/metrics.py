@@ -13,6 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.clients import throughput
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.brick_facts import BrickFacts
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.capacity.disks import measure, own_volumes
 from gd2raft.features.capacity.snapshot_space import SnapshotSpace
@@ -20,7 +21,6 @@ from gd2raft.features.snapshot import records as snapshots
 from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, copy_sets, set_size, shares_of
 from gd2raft.process.disk_calls import Budget
 from gd2raft.queries.built_in import PROFILE, ProfileWanted
-from gd2raft.rest.backend import BrickFacts
 
 PROFILE_S = 2.0
 COUNTS = Budget("heal counts for metrics", 2)

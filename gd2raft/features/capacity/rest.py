@@ -7,11 +7,12 @@ from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.brick_facts import BrickFacts, SizeInfo
 from gd2raft.features.capacity.disks import QUERY, QUERY_S, Measured
 from gd2raft.features.capacity.usable import usable_space
 from gd2raft.gluster.brick_status import total_size, volume_size
+from gd2raft.queries.kind import Answered
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import Answered, BrickFacts, SizeInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Parameter, Routes

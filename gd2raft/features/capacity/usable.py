@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster.brick_status import DEFAULT_RESERVE, RESERVE, copy_sets, for_clients
-from gd2raft.rest.backend import SizeInfo
 
 
 def usable_space(

@@ -7,6 +7,7 @@ from datetime import datetime
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.capacity import figures
 from gd2raft.features.capacity.disks import ONLY_BRICKS, QUERY, QUERY_S, Reported
@@ -14,7 +15,7 @@ from gd2raft.features.check import records as checks
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.snapshot import records as snapshots
 from gd2raft.gluster.brick_status import copy_sets, set_size, shares_of, total_size
-from gd2raft.rest.backend import Answered, SizeInfo
+from gd2raft.queries.kind import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Routes

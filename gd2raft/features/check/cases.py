@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
+from gd2raft.core.copies.check_results import CheckProblem, FileCopy
 from gd2raft.features.check import explanations
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.file_exam import FileExam, is_small

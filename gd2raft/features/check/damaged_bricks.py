@@ -12,8 +12,8 @@ from typing import NamedTuple, Protocol
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProblem
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.core.volumes.known_damage import Damage, DamageSource
 from gd2raft.features.check import records
 from gd2raft.features.check.damage_records import Contents, CutShort, DamageSummary, SetDamage

@@ -13,7 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.wording import duration
 from gd2raft.features.check import records
 

@@ -3,14 +3,14 @@
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.name_search import HASH_PATTERNS, LOOKUP_OPTIMIZE, has_other_hashes
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.name_search import HASH_PATTERNS, LOOKUP_OPTIMIZE, has_other_hashes
+from gd2raft.core.options.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.after_crash import AfterCrash
 from gd2raft.features.check.scan import usage_counts, workers
 from gd2raft.features.check.scan.requests import Setup
 from gd2raft.gluster import brick_connection
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import VolumeAction
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -71,4 +71,4 @@ async def _answer(context: FeatureContext, volume: model.Volume, question: Quest
     return await context.instance(LocalBricks).answer(volume, question)
 
 
-QUERY = Query("check-brick", _answer, Question, members_only=True)
+QUERY = VolumeAction("check-brick", _answer, Question)

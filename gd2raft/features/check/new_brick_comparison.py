@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
+from gd2raft.core.copies import new_copies
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.check_results import CheckProgress
+from gd2raft.core.copies.new_copies import COMPARISONS, FILLING, Comparison, Comparisons
+from gd2raft.core.copies.rating import Unconfirmed, without_damage
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes import new_copies
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.core.volumes.new_copies import COMPARISONS, FILLING, Comparison, Comparisons
-from gd2raft.core.volumes.rating import Unconfirmed, without_damage
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController

@@ -5,12 +5,12 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProblem
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.bricks.codes import BRICK_LINKS_BROKEN
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
-from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.records import Earlier, Run, summary_of

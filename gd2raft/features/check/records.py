@@ -5,7 +5,7 @@ Keys, below features/check/:
     schedules/VOLUME    Schedule
     due/VOLUME          Due, until an automatic check has finished
     filling/VOLUME      Filling, until new bricks have finished their first heal
-    comparisons/VOLUME  Comparisons of those bricks (both are in core/volumes/new_copies.py)
+    comparisons/VOLUME  Comparisons of those bricks (both are in core/copies/new_copies.py)
     former/VOLUME       FormerBricks, while a server may return whose brick was replaced
     upgrade             UpgradeChecks, in a pool that an earlier release has run
 """
@@ -17,10 +17,10 @@ from typing import Literal
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProgress
+from gd2raft.core.copies.new_copies import COMPARISONS, FILLING, Comparisons, Filling
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.volumes import schedules
-from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.core.volumes.new_copies import COMPARISONS, FILLING, Comparisons, Filling
 from gd2raft.features.check.damage_records import INHERITED, DamageSummary, Inherited
 
 RUNS = f"{model.FEATURES}check/runs/"

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProblem
 from gd2raft.core.plan import Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
-from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import commands, future_times, plans, problem_lists, records
 from gd2raft.features.check.plans import RepairPlan
 from gd2raft.features.check.records import Run, Schedule

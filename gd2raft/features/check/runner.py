@@ -10,8 +10,9 @@ import structlog
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.volumes import heal_blockers, jobs, new_copies
-from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.copies import heal_blockers, new_copies
+from gd2raft.core.copies.check_results import CheckProgress
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext

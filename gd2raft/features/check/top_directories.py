@@ -18,8 +18,9 @@ from msgspec.structs import replace
 from gd2raft.brick.tree import is_hidden
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.core import model, plan
+from gd2raft.core.copies import availability, new_copies
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import availability, new_copies, second_set
+from gd2raft.core.volumes import second_set
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Key, KeyedController

@@ -3,7 +3,7 @@
 import asyncio
 import time
 
-from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.copies import heal_blockers
 from gd2raft.extension.controller import Controller
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext

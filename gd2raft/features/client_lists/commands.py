@@ -9,14 +9,14 @@ from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.commands.volume_set import VolumeSet, plan_set
 from gd2raft.core import model, plan
 from gd2raft.core.amend import planned_volume, with_planned_options
+from gd2raft.core.options import client_addresses
+from gd2raft.core.options.client_addresses import ALLOW
+from gd2raft.core.options.options import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import client_lists
 from gd2raft.core.security.client_lists import EVERYBODY
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import client_addresses
-from gd2raft.core.volumes.client_addresses import ALLOW
-from gd2raft.core.volumes.options import VALUE_BYTES_MAX
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import listed
 

@@ -5,8 +5,9 @@ from collections.abc import Iterator, Mapping
 from typing import Literal
 
 from gd2raft.core import model
-from gd2raft.core.volumes import jobs, multi_client
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options import multi_client
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.volumes import jobs
 from gd2raft.features.check import records as check
 from gd2raft.features.diagnose.report import ClientLoad, Conclusions, Rank, Ranked, SpeedCause
 from gd2raft.features.diagnose.samples import BrickSample, Sample, Traffic

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import model, plan
 from gd2raft.core.keyspace import KeySpace
-from gd2raft.core.volumes import own_options
+from gd2raft.core.options import own_options
 
 SLOW = f"{model.FEATURES}diagnose/slow/"
 OPTION = "user.watch-speed"

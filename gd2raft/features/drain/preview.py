@@ -4,12 +4,12 @@ import asyncio
 import contextlib
 
 from gd2raft.commands.volume_replace_brick import COMMAND as REPLACE
+from gd2raft.core.copies import removal
 from gd2raft.core.findings import brick_name
 from gd2raft.core.guards.consent import NONE
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.unknown import Incomplete
-from gd2raft.core.volumes import removal
 from gd2raft.features.drain.commands import DRAIN, PeerDrain
 from gd2raft.features.drain.forecast import Forecast, Move
 from gd2raft.features.drain.stays import Stay

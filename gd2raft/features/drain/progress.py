@@ -5,10 +5,10 @@ from collections.abc import Set as AbstractSet
 from typing import Literal, NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.findings import brick_name
 from gd2raft.core.storage import drains, evacuation
 from gd2raft.core.storage.drains import Reason
-from gd2raft.core.volumes import heal_blockers
 from gd2raft.features.drain import stays
 from gd2raft.features.drain.stays import Stay
 

@@ -6,11 +6,11 @@ from collections.abc import Set as AbstractSet
 from datetime import UTC, datetime
 
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers, refills
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import drains, evacuation
 from gd2raft.core.storage.drains import Reason
-from gd2raft.core.volumes import heal_blockers, refills
 from gd2raft.features.drain import advice
 from gd2raft.features.drain.forecast import Forecast, Move
 from gd2raft.features.drain.progress import State, Work, progress

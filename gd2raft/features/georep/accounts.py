@@ -22,7 +22,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import control, keys, receivers, records, tools
 from gd2raft.features.georep.commands.invite import USER_PREFIX
 from gd2raft.features.georep.records import Secondary
-from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed, VolumeAction
 
 HOMES = Path("/var/lib/gd2raft-georep")
 ANSWER_GRACE_S = 0.5
@@ -176,7 +176,7 @@ async def sync_now(context: FeatureContext, volume: model.Volume, _: object) -> 
     return {}
 
 
-SYNC = Query.of(control.SYNC_ACCOUNTS, sync_now, members_only=True)
+SYNC = VolumeAction.of(control.SYNC_ACCOUNTS, sync_now)
 CONTROLLER = Controller(
     name="geo-replication accounts",
     reconcile=reconcile,

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.features.georep import comparison, differences, records, resend, status
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.differences import EXTRA, Item

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from gd2raft.core.volumes.check_results import CheckProblem
+from gd2raft.core.copies.check_results import CheckProblem
 from gd2raft.features.georep.programs import kept
 from gd2raft.features.georep.programs.brick_files import HEAL_DIRECTORY
 

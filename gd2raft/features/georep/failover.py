@@ -17,8 +17,8 @@ import time
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.plan import CommandError, Refused
-from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import changes, control, keys, link, records, status, unsent

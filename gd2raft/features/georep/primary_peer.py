@@ -24,7 +24,7 @@ from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.programs.changelog_files import read_mark
 from gd2raft.features.georep.status import Which
 from gd2raft.features.georep.workers import Workers, monitor_of
-from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed, VolumeAction
 from gd2raft.gluster.hooks import MARKER, VOLS
 
 WATCH_S, CLEAN_S, STOP_S = 3.0, 3600.0, 15.0
@@ -183,7 +183,7 @@ def _metrics(context: FeatureContext) -> Iterator[str]:
 
 
 READY = Query("georep-ready", check_ready)
-SETTLE = Query("georep-settle", settle, arguments=Which, members_only=True)
+SETTLE = VolumeAction("georep-settle", settle, arguments=Which)
 _WATCHES = (records.SESSIONS, records.MARKS)
 FILES = Controller(
     name="geo-replication files",

@@ -14,10 +14,10 @@ Keys, below features/georep/:
 from typing import Literal
 
 from gd2raft.core import model
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
-from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.core.volumes.option_values import ValueRefused, seconds
+from gd2raft.core.options.option_values import ValueRefused, seconds
 from gd2raft.core.volumes.schedules import Schedule
 
 PREFIX = f"{model.FEATURES}georep/"

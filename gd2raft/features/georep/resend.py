@@ -18,7 +18,7 @@ from gd2raft.features.georep.commands.common import UUID
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.status import Which
 from gd2raft.features.georep.workers import monitor_of
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed, VolumeAction
 
 BATCH_PATHS_MAX, POLL_S = 500, 1.0
 
@@ -106,4 +106,4 @@ async def _pending(monitor: Monitor, bricks: list[model.Brick], request: Request
     return sum(each.count for each in replies.values.values())
 
 
-QUERY = Query("georep-resend", _answer, arguments=Request, members_only=True)
+QUERY = VolumeAction("georep-resend", _answer, arguments=Request)

@@ -7,13 +7,14 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.features.georep import keys, records, schemas, status, unsent
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.commands.common import SESSION_PATH, VOLUME_PATH
 from gd2raft.features.georep.commands.lifecycle import CONFIG, GeorepConfig
 from gd2raft.features.georep.commands.settings import Settings
 from gd2raft.features.georep.schemas import GeorepOption, GeorepRole, GeorepSession, GeorepToken
-from gd2raft.rest.backend import Done, RequestContext
+from gd2raft.rest.backend import Done
 from gd2raft.rest.body import decode_as
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import COMMAND_ERRORS, ReplyKind

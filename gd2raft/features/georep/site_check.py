@@ -10,8 +10,8 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
+from gd2raft.core.copies.check_results import CheckProgress
 from gd2raft.core.plan import Change, CommandError
-from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext

@@ -17,7 +17,7 @@ from gd2raft.features.kept.items import Node, Piece
 from gd2raft.features.kept.removal import Removed
 from gd2raft.features.kept.shelves import Shelves, Slow, Unreadable
 from gd2raft.features.kept.upkeep import Upkeep
-from gd2raft.gluster.diagnostics.query import PeerQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import PeerAction, Query, QueryFailed, VolumeAction
 from gd2raft.observe.events import journal
 from gd2raft.store.interface import StoreError
 
@@ -159,6 +159,6 @@ async def _purge(context: FeatureContext, volume: model.Volume, wanted: Purging)
 LIST = Query("kept-list", _list, Listing, members_only=True)
 WALK = Query("kept-walk", _walk, Walking, members_only=True)
 READ = Query("kept-read", _read, Reading, members_only=True)
-PURGE = Query("kept-purge", _purge, Purging, members_only=True)
-RECORD = PeerQuery("kept-record", journal.record, journal.Event)
+PURGE = VolumeAction("kept-purge", _purge, Purging)
+RECORD = PeerAction("kept-record", journal.record, journal.Event)
 ALL = (LIST, WALK, READ, PURGE, RECORD)

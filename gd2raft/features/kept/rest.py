@@ -17,7 +17,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound, Refused, Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.storage.placement import shown
-from gd2raft.core.transactions.effects import Preview
+from gd2raft.core.transactions.plan_preview import Preview
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.wording import counted, listed
 from gd2raft.features.kept import catalog, items, queries, records

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model, plan
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import Survey, started_volumes
+from gd2raft.core.copies.rating import Fault, without_damage
+from gd2raft.core.copies.stored_evidence import codes_around
 from gd2raft.core.kv import Event, Expect
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import Survey, started_volumes
-from gd2raft.core.volumes.rating import Fault, without_damage
-from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import QUERY_S, Surveyor, sets_with

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 
 from gd2raft.core import model
+from gd2raft.core.copies.brick_survey import started_volumes
 from gd2raft.core.findings import About, Advice, Code, Finding, Severity
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.storage import zones
-from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.wording import some
 
 CODE = Code(

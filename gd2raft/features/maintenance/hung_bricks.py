@@ -6,8 +6,8 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.bricks.codes import BRICK_HANGS
+from gd2raft.core.options import own_options
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes import own_options
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance import isolation

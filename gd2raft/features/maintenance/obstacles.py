@@ -6,10 +6,12 @@ from collections.abc import Set as AbstractSet
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability, heal_blockers
+from gd2raft.core.copies.availability import Copy, Reason, Shortage
+from gd2raft.core.copies.rating import Damaged, Fault, copies_of, without_damage
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import availability, heal_blockers, known_damage, suspect_copies
-from gd2raft.core.volumes.availability import Copy, Reason, Shortage
-from gd2raft.core.volumes.rating import Damaged, Fault, copies_of, without_damage
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.volumes import known_damage
 from gd2raft.core.wording import counted
 
 DAMAGED = "damaged"
@@ -159,7 +161,7 @@ def _prospect(
     }
     remaining = next(availability.shortages(alone, copies_of(lasting), leaving), None)
     if remaining is not None:
-        stale = any(suspect_copies.find(view, brick) for brick in remaining.lacking)
+        stale = any(restored_copies.find(view, brick) for brick in remaining.lacking)
         if stale or remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
             repair = blocker or "Repair the stale brick first. See `gd2 health`."
             return False, f"Waiting will not help. {repair}"

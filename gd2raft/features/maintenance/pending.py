@@ -7,6 +7,10 @@ from collections.abc import Set as AbstractSet
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
+from gd2raft.core.copies.availability import Copy
+from gd2raft.core.copies.brick_survey import BrickReport, Survey, started_volumes
+from gd2raft.core.copies.rating import Fault, without_damage
+from gd2raft.core.copies.stored_evidence import codes_around
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.bricks.codes import DISK_FAILED
@@ -14,10 +18,6 @@ from gd2raft.core.monitoring.volumes import redundancy
 from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.pool import duties
 from gd2raft.core.transactions import walks
-from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport, Survey, started_volumes
-from gd2raft.core.volumes.rating import Fault, without_damage
-from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.verdict import has_one_voter
 from gd2raft.gluster.evidence.zone_reports import ZONE_COPIES
@@ -44,11 +44,16 @@ class Pending(Shape, frozen=True, kw_only=True):
     disk_failed: bool = False
 
 
+def surveyor_of(call: Call, *, first_fault: bool = False) -> Surveyor:
+    voters = call.api.cluster_status()["voters"]
+    return Surveyor(call.view, call.api.online, call, voters, first_fault)
+
+
 async def before_stop(call: Call, peers: Sequence[model.Peer], zone: str = "") -> list[Pending]:
     """List what the peers still do for the pool. With `zone`, they are all of that zone's peers."""
     online = call.api.online()
     stopping = [peer.id for peer in peers if peer.bricks_suspended and peer.id in online]
-    answers = await Surveyor.of_call(call).ask_around_zone(zone, stopping) if zone else {}
+    answers = await surveyor_of(call).ask_around_zone(zone, stopping) if zone else {}
     found, unreported = await beside_loop(_still_running, call.frozen_view(), stopping, answers)
     for part in await asyncio.gather(*(_running(call, *each) for each in unreported)):
         found += part
@@ -83,7 +88,7 @@ def _still_running(
 
 async def _running(call: Call, volume: model.Volume, peer_id: str) -> list[Pending]:
     numbers = sets_with(volume, {b.id for b in volume.bricks() if b.peer_id == peer_id})
-    reports, _ = await Surveyor.of_call(call).reports(volume, numbers, [peer_id])
+    reports, _ = await surveyor_of(call).reports(volume, numbers, [peer_id])
     return _stopping(call.view(), volume, peer_id, reports)
 
 
@@ -107,7 +112,7 @@ async def before_service(call: Call, peers: Sequence[model.Peer], zone: str = ""
             Pending(what=f"peer {peer.name} is offline", waiting_helps=False, do=do)
             for peer in offline
         ]
-    surveyor = Surveyor.of_call(call, first_fault=True)
+    surveyor = surveyor_of(call, first_fault=True)
     peer_ids = {peer.id for peer in peers}
     if zone:
         survey = await surveyor.around_zone(call.frozen_view(), zone, peer_ids)

@@ -6,10 +6,10 @@ from typing import Literal
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.commands import lookup, shrink
+from gd2raft.core.copies.brick_survey import Survey
 from gd2raft.core.plan import CommandError, Refused
-from gd2raft.core.volumes.brick_survey import Survey
 from gd2raft.features.maintenance.guard import judge_bricks
-from gd2raft.features.maintenance.pending import Pending, before_service, before_stop
+from gd2raft.features.maintenance.pending import Pending, before_service, before_stop, surveyor_of
 from gd2raft.features.maintenance.verdict import (
     NO_QUORUM,
     Stop,
@@ -17,7 +17,6 @@ from gd2raft.features.maintenance.verdict import (
     judge,
     verdict_of,
 )
-from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Parameter, Routes
@@ -85,7 +84,7 @@ async def peer_ok_to_stop(call: Call) -> Reply:
     current = await _catch_up(call)
     await call.look_up(*others)
     peers = {lookup.peer(call.view(), name).id for name in (call.fields["peer"], *others)}
-    survey = await Surveyor.of_call(call).around_peers(set() if keep_bricks else peers)
+    survey = await surveyor_of(call).around_peers(set() if keep_bricks else peers)
     return await _verdict(call, survey, peers, is_current=current)
 
 
@@ -102,7 +101,7 @@ async def zone_ok_to_stop(call: Call) -> Reply:
     current = await _catch_up(call)
     peers = {peer.id for peer in lookup.zone(call.view(), zone)}
     surveyed = set() if keep_bricks else peers
-    survey = await Surveyor.of_call(call).around_zone(call.frozen_view(), zone, surveyed)
+    survey = await surveyor_of(call).around_zone(call.frozen_view(), zone, surveyed)
     return await _verdict(call, survey, peers, is_current=current)
 
 
@@ -138,7 +137,7 @@ async def bricks_ok_to_stop(call: Call) -> Reply:
         raise Refused(
             f"volume {volume.name} already has {count} replicas", hint="omit the replica count"
         )
-    return Reply(body=await judge_bricks(Surveyor.of_call(call), volume, bricks, count))
+    return Reply(body=await judge_bricks(surveyor_of(call), volume, bricks, count))
 
 
 @ROUTES.read(

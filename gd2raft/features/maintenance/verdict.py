@@ -8,14 +8,15 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies import availability
+from gd2raft.core.copies.brick_survey import Survey, started_volumes
+from gd2raft.core.copies.stored_evidence import codes_around
 from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import duties, server_quorum
 from gd2raft.core.pool.links import Faults as LinkFaults
 from gd2raft.core.pool.liveness import STEADY_S
 from gd2raft.core.pool.membership import voters_wanted
-from gd2raft.core.volumes import availability, jobs
-from gd2raft.core.volumes.brick_survey import Survey, started_volumes
-from gd2raft.core.volumes.stored_evidence import codes_around
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import some
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.obstacles import Obstacle

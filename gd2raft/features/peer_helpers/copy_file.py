@@ -10,7 +10,7 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.durable_files import write_durably
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.peer_helpers.broadcast import check_owns_workdir, on_online_peers
-from gd2raft.gluster.diagnostics.query import Answer, PeerQuery, QueryFailed
+from gd2raft.gluster.diagnostics.query import Answer, PeerAction, QueryFailed
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
@@ -86,5 +86,5 @@ def _place(name: str) -> Path:
     return path
 
 
-STORE = PeerQuery("helper-store-file", _store, File)
+STORE = PeerAction("helper-store-file", _store, File)
 PROCEDURE = Procedure(copy_file, changes=True)

@@ -9,7 +9,7 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.devices import run_command
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.peer_helpers.broadcast import check_owns_workdir, on_online_peers
-from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
+from gd2raft.gluster.diagnostics.query import PeerAction, QueryFailed
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import ENTRIES_MAX, Values
@@ -78,5 +78,5 @@ def _program(helper: str) -> str:
     return programs[helper]
 
 
-RUN = PeerQuery("helper-run", _run, Invocation)
+RUN = PeerAction("helper-run", _run, Invocation)
 PROCEDURE = Procedure(execute, changes=True)

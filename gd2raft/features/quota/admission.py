@@ -20,10 +20,10 @@ async def resolve_path(context: FeatureContext, request: QuotaSetLimit | QuotaRe
     """Return the request with the gfid of its path. A limit may be removed from a missing path."""
     volume = quota.quota_volume(View(context.view().reader), request.volume)
     path, me = quota.check_path(request.path), context.peer_id
+    query = queries.RESOLVE
     if isinstance(request, QuotaSetLimit) and request.create_directory:
-        request, query = replace(request, create_directory=False), queries.CREATE
-    else:
-        query = queries.RESOLVE
+        request = replace(request, create_directory=False)
+        query = queries.CREATE
     replies = await query.send(
         context, volume, queries.Which(path), peers=[me], timeout_s=RESOLVE_S
     )

@@ -18,7 +18,7 @@ from gd2raft.features.quota.usage import (
     used_of,
 )
 from gd2raft.gluster.diagnostics.client_mount import through_mount
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import Query, VolumeAction
 
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ESTALE)
 
@@ -106,6 +106,6 @@ def _look(root: Path, gfid: str) -> Directory:
 
 
 RESOLVE = Query("quota-resolve", resolve, arguments=Which)
-CREATE = Query("quota-create-directory", create, arguments=Which, members_only=True)
+CREATE = VolumeAction("quota-create-directory", create, arguments=Which)
 USED = Query("quota-used", used, arguments=Which)
 COUNTING = Query("quota-counting", counting)

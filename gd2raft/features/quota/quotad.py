@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 import gd2volgen
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.desired_processes import left_by_glusterd

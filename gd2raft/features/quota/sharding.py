@@ -9,7 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.guards.effects import OptionsChanged
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.volumes.option_effects import SHARD
+from gd2raft.core.options.ineffective_options import SHARD
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import records

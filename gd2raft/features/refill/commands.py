@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from gd2raft.core import plan
+from gd2raft.core.copies.refills import PROGRESS
 from gd2raft.core.plan import Plan, Request, View
-from gd2raft.core.volumes.refills import PROGRESS
 
 
 def delete_volume(view: View, request: Request, planned: Plan) -> Plan:

@@ -1,7 +1,7 @@
 """Lists what the progress of refills adds to the daemon."""
 
+from gd2raft.core.copies import refills
 from gd2raft.core.keyspace import KeySpace
-from gd2raft.core.volumes import refills
 from gd2raft.extension.feature import Feature
 from gd2raft.features.refill import commands, report, sampling, watch
 

@@ -4,7 +4,7 @@ import math
 
 from msgspec.structs import replace
 
-from gd2raft.core.volumes.refills import Refill
+from gd2raft.core.copies.refills import Refill
 from gd2raft.features.refill.sampling import Tally
 
 STEP_BYTES = 1 << 20

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers, new_copies, refills
 from gd2raft.core.monitoring.exposition import Families
-from gd2raft.core.volumes import heal_blockers, new_copies, refills
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.refill import progress
 from gd2raft.rest.call import Call

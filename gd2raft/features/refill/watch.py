@@ -10,11 +10,11 @@ import time
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies import new_copies, refills
+from gd2raft.core.copies.refills import PROGRESS, Refill, Refills
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
-from gd2raft.core.volumes import new_copies, refills
-from gd2raft.core.volumes.refills import PROGRESS, Refill, Refills
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.refill import progress

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 
 from gd2raft.core import model
+from gd2raft.core.options import client_addresses, tcp_timeouts
 from gd2raft.core.security import client_lists, exposure
-from gd2raft.core.volumes import client_addresses, previous_versions, tcp_timeouts
+from gd2raft.core.volumes import previous_versions
 from gd2raft.features.share import records
 
 

@@ -13,8 +13,8 @@ from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import model, plan
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.core.options import options
 from gd2raft.core.plan import Arguments, Barrier, Plan, Request, StepKind, View
-from gd2raft.core.volumes import options
 from gd2raft.core.volumes.shared_storage import BRICK_DIRECTORY, NAME
 
 OPTION = "cluster.enable-shared-storage"

@@ -7,9 +7,9 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.core import model
+from gd2raft.core.copies.availability import Copy
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound
-from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.wording import counted, some
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends

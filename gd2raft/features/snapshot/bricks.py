@@ -7,6 +7,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.volumes.brick_facts import BrickFacts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.devices.snapshots import backends
 from gd2raft.extension.controller import Controller
@@ -21,7 +22,6 @@ from gd2raft.gluster.services import Service
 from gd2raft.mount_table import mount_points
 from gd2raft.process import BrickSpec
 from gd2raft.queries.kind import Sender
-from gd2raft.rest.backend import BrickFacts
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 MOUNT_POLL_S = 2.0

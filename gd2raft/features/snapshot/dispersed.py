@@ -1,7 +1,7 @@
 """Prepares a dispersed volume for its first snapshot or clone.
 
 By default, clients do not mark a rename, a new name or a change of attributes on the bricks while
-it is in flight, so a drain (gluster/brick_drain.py) would miss it. The option stays off afterwards.
+it is in flight, so quiescing (gluster/brick_quiescing.py) would miss it. The option stays off afterwards.
 """
 
 import uuid
@@ -15,7 +15,7 @@ from gd2raft.core.plan import Ids, Refused, View
 from gd2raft.extension.rule import Caller, Rule
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, plan_create
-from gd2raft.gluster import volume_drain
+from gd2raft.gluster import volume_quiescing
 
 COMMAND_S = 60.0
 
@@ -27,7 +27,7 @@ async def mark_all_changes(
     volume = _unprepared(context.view(), request)
     if volume is None or _is_refused(context, request):
         return []
-    await volume_drain.mark_all_changes(context, volume, timeout_s)
+    await volume_quiescing.mark_all_changes(context, volume, timeout_s)
     return [
         f"option {OPTIMISTIC} of volume {volume.name} is now off, because a safe copy of a "
         "dispersed volume needs that"
@@ -39,7 +39,7 @@ async def _announce(
 ) -> list[str]:
     """Announce the change in a dry run. Before the real command, the option is already off."""
     volume = effect.volume if isinstance(effect, ContentsSaved) else effect.origin
-    if not caller.is_preview or volume is None or not disk_copies.needs_drain(volume):
+    if not caller.is_preview or volume is None or not disk_copies.needs_quiescing(volume):
         return []
     if disk_copies.marks_all_changes(volume):
         return []
@@ -48,7 +48,7 @@ async def _announce(
 
 def _unprepared(view: model.View, request: SnapshotCreate | VolumeClone) -> model.Volume | None:
     volume = view.volume(request.volname if isinstance(request, SnapshotCreate) else request.volume)
-    if volume and disk_copies.needs_drain(volume) and not disk_copies.marks_all_changes(volume):
+    if volume and disk_copies.needs_quiescing(volume) and not disk_copies.marks_all_changes(volume):
         return volume
     return None
 

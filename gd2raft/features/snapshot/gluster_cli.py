@@ -7,8 +7,8 @@ one request for each.
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.schemas import SnapBrickStatus, SnapConfig, SnapInfo, SnapStatus
 from gd2raft.gluster_cli.call import NO_VOLUME, GlusterCall, Refusal

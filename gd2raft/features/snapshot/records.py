@@ -14,13 +14,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.copies import availability
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
 from gd2raft.core.plan import NotFound
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.core.volumes import availability, previous_versions, schedules
+from gd2raft.core.volumes import previous_versions, schedules
 
 PREFIX = f"{model.FEATURES}snapshot/"
 SNAPSHOTS = model.SNAPSHOTS

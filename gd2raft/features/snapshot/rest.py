@@ -7,6 +7,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.volumes.brick_facts import BrickFacts
 from gd2raft.features.snapshot import bricks, records, schemas
 from gd2raft.features.snapshot.commands import restore, schedule
 from gd2raft.features.snapshot.schemas import (
@@ -20,7 +21,7 @@ from gd2raft.features.snapshot.schemas import (
     SnapStatus,
 )
 from gd2raft.features.snapshot.volfiles import served
-from gd2raft.rest.backend import BrickFacts, Done
+from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind
 from gd2raft.rest.reply import Reply

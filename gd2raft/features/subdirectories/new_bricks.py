@@ -18,7 +18,7 @@ from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.subdirectories import lookups
 from gd2raft.gluster.descriptors import printable
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import VolumeAction
 from gd2raft.gluster.volfile_delivery import CATCH_UP_S, DeliveryQuery
 
 PEERS_MAX = 3
@@ -104,7 +104,7 @@ def _keys(context: FeatureContext, name: str) -> list[Key]:
     return [Key(name)] if context.peer_id in _peers(context.view().volume(name)) else []
 
 
-QUERY = Query("await-subdirectories", _answer, DeliveryQuery, members_only=True)
+QUERY = VolumeAction("await-subdirectories", _answer, DeliveryQuery)
 ADMISSION = Admission(requests=get_args(Change), finish=_finish)
 CONTROLLER = KeyedController(
     name="mounted subdirectories on new bricks",

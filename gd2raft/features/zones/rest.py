@@ -5,9 +5,9 @@ from collections.abc import Collection, Mapping, Sequence
 
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model
+from gd2raft.core.copies import availability
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.storage import peer_usage, zones
-from gd2raft.core.volumes import availability
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes

@@ -1,6 +1,6 @@
-"""A query fetches facts about a volume that only a certain peer has, or acts on that peer.
+"""A query fetches facts that only a certain peer has. An action changes something on that peer.
 
-Call `send` on the query to run it (gd2raft/queries/kind.py). The annotations of its `answer`
+Call `send` on either to run it (gd2raft/queries/kind.py). The annotations of its `answer`
 function declare the types of its arguments and its reply.
 """
 
@@ -36,7 +36,7 @@ class Query[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
     arguments: Any = Answer
     """The type into which the arguments are decoded."""
     members_only: bool = False
-    """Only peers of the pool may send it. Set this if the query changes anything."""
+    """Only peers of the pool may send it. Set this if it is costly or reveals users' files."""
     relayed: bool = False
     """It changes nothing and may be sent twice, so a large pool can relay it through other peers."""
 
@@ -45,12 +45,10 @@ class Query[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
         cls,
         kind: QueryKind[A, R],
         answer: Callable[[FeatureContext, model.Volume, A], Awaitable[R]],
-        *,
-        members_only: bool = False,
-        relayed: bool = False,
+        **flags: bool,
     ) -> Query[A, R]:
         """Return the implementation of a query that is declared elsewhere."""
-        return cls(kind.name, answer, kind.arguments, members_only, relayed)
+        return cls(kind.name, answer, kind.arguments, **flags)
 
     def _declaration(self) -> tuple[str, Any]:
         return self.name, _reply_of(self.answer)
@@ -81,6 +79,20 @@ class DiskQuery[A, R](msgspec.Struct, Sendable[A, R], frozen=True):
 
     def _declaration(self) -> tuple[str, Any]:
         return self.name, _reply_of(self.answer)
+
+
+class VolumeAction[A, R](Query[A, R], frozen=True):
+    """Changes something of a volume on the peers that receive it. Only members may send it."""
+
+    members_only: bool = True
+
+
+class PeerAction[A, R](PeerQuery[A, R], frozen=True):
+    """An action that concerns no volume."""
+
+
+class DiskAction[A, R](DiskQuery[A, R], frozen=True):
+    """An action on a directory that need not be a brick yet."""
 
 
 AnyQuery = Query[Any, Any] | PeerQuery[Any, Any]

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.brick import heal_index, interrupted_writes
 from gd2raft.core import model
-from gd2raft.core.volumes.heal_sets import healed_on
+from gd2raft.core.copies.heal_sets import healed_on
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process.disk_calls import DISKS

@@ -12,11 +12,11 @@ import time
 from collections.abc import Callable
 
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_status import DEFAULT_RESERVE, RESERVE, for_clients
 from gd2raft.gluster.diagnostics.query import Answer
 from gd2raft.process.disk_calls import DISKS
-from gd2raft.rest.backend import SizeInfo
 
 MEASURE_S = 20.0
 GRACE_S = 2.0

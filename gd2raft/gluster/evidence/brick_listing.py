@@ -1,4 +1,4 @@
-"""Lists a brick directory for a comparison of copies (core/volumes/copy_comparison.py).
+"""Lists a brick directory for a comparison of copies (core/copies/copy_comparison.py).
 
 The directory need not belong to a volume yet. File names can be any bytes, so paths are exchanged
 as Latin-1 text.
@@ -20,10 +20,10 @@ from gd2raft.brick import heal_index, marks, ordered_walk, ranges, shared_attrib
 from gd2raft.brick.ordered_walk import Directories
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.brick.tree import GFID, attribute, gfid_of, hole_end, status_of
+from gd2raft.core.copies.content_comparison import Span
+from gd2raft.core.copies.copy_comparison import Entry, Listing, Reading
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of, is_internal
-from gd2raft.core.volumes.content_comparison import Span
-from gd2raft.core.volumes.copy_comparison import Entry, Listing, Reading
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS

@@ -9,7 +9,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.generations import stamp_file
+from gd2raft.gluster.restored_bricks import stamp_file
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.sunrpc.listening import accepts_connection
 

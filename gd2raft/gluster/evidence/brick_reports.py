@@ -7,8 +7,8 @@ import time
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_survey import BrickReport
-from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.copies.brick_survey import BrickReport
+from gd2raft.core.copies.heal_sources import Marks
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics import self_heal

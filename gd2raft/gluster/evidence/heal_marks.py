@@ -18,11 +18,11 @@ from msgspec.structs import replace
 from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.brick.heal_index import GONE, file_of
 from gd2raft.core import model
+from gd2raft.core.copies.heal_sources import Marks, Version
 from gd2raft.core.volumes.brick_layout import UNLISTED_MARKS
-from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import MarksWanted
 
@@ -84,7 +84,11 @@ async def read(
                 seen = replace(seen, index_incomplete=True)
             async with asyncio.timeout(DISK_S):
                 own = brick.peer_id == context.peer_id
-                if own and not seen.lost and await context.instance(Gate).is_stale(volume, brick):
+                if (
+                    own
+                    and not seen.lost
+                    and await context.instance(StartCheck).is_stale(volume, brick)
+                ):
                     seen = Marks(lost=True, stale=True)
             found[brick.id] = replace(
                 seen, online=own and context.processes.status(brick.path).online

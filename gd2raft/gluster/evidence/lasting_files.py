@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection, descriptors
 from gd2raft.gluster.descriptors import Descriptors, Flags

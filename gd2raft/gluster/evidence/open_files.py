@@ -10,10 +10,10 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
+from gd2raft.core.copies.availability import usable
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.unknown import Incomplete, at_least
-from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.open_files import (
     FILES_MAX,
     NAMED_MAX,

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_survey import BrickReport, revision_of, started_volumes
+from gd2raft.core.copies.brick_survey import BrickReport, revision_of, started_volumes
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.gluster.evidence.brick_reports import Subvolumes, report

@@ -9,16 +9,16 @@ import msgspec
 
 from gd2raft.brick.marks import EC_DIRTY
 from gd2raft.core import model
-from gd2raft.core.volumes.generations import Generation, Stamp
+from gd2raft.core.restored_bricks.generations import Generation, Stamp
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection, crash_note
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed, VolumeAction
 from gd2raft.gluster.fragments import changed_files, on_disk
 from gd2raft.gluster.fragments.changed_files import Page
 from gd2raft.gluster.fragments.verdicts import State
-from gd2raft.gluster.generations.gate import Gate
-from gd2raft.gluster.generations.local_brick import LocalBrick
+from gd2raft.gluster.restored_bricks.local_brick import LocalBrick
+from gd2raft.gluster.restored_bricks.start_check import StartCheck
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import BrickLocks
 
@@ -90,7 +90,7 @@ async def _answer(
     context: FeatureContext, volume: model.Volume, query: FragmentQuery
 ) -> FragmentReport:
     paths = (brick.path for brick in context.bricks(volume) if brick.id == query.brick)
-    local = context.instance(Gate).bricks.at(next(paths, ""))
+    local = context.instance(StartCheck).bricks.at(next(paths, ""))
     if local is None or local.held or (stamp := local.stamp) is None:
         return FragmentReport()
     try:
@@ -155,4 +155,4 @@ async def _call_for_each(
                     await asyncio.gather(*(attempt(link, gfid) for gfid in gfids))
 
 
-QUERY = Query("fragment-testimony", _answer, arguments=FragmentQuery, members_only=True)
+QUERY = VolumeAction("fragment-testimony", _answer, arguments=FragmentQuery)

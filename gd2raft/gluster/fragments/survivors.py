@@ -10,9 +10,9 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.volumes.generations import Stamp
+from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.gluster.fragments.reports import QUERY, FragmentQuery, FragmentReport
-from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.gluster.restored_bricks.exchange import AskPeer
 from gd2raft.tasks import loop_time
 
 GREETING_S = 3.0

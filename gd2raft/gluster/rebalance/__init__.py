@@ -9,7 +9,7 @@ is safe. This overview follows one remove-brick through the code.
 2. Each peer's reconciler (gluster/reconciler.py) passes the volume to `Rebalances` in tracker.py,
    which follows the job until the store has this peer's result. own_part.py says whether it may
    run now. notes.py keeps the progress on disk, so that the job survives a restart of the daemon.
-3. start_gate.py waits until clients have loaded their new volfile, and brick_readiness.py until
+3. start_delay.py waits until clients have loaded their new volfile, and brick_readiness.py until
    every brick answers. Meanwhile, migrating_mounts.py makes the mounts cache less.
 4. The job's first peer starts a worker process (workers.py), which gives all directories their new
    layouts (migration/preparation.py). Clients then get a new graph (daemon/controllers/

@@ -16,7 +16,7 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import job_damage, jobs
 from gd2raft.core.volumes.jobs import Job, Phase, Progress, Status
 from gd2raft.gluster.rebalance.notes import Notes
-from gd2raft.gluster.rebalance.start_gate import StartGate
+from gd2raft.gluster.rebalance.start_delay import StartDelay
 from gd2raft.membership import Membership
 
 REPORT_TIMEOUT_S = 10.0
@@ -39,13 +39,13 @@ class OwnPart:
         self,
         membership: Membership,
         notes: Notes,
-        gate: StartGate,
+        start_delay: StartDelay,
         changed: Callable[[str], None],
         may_have_died_unseen: Callable[[Job], bool],
     ) -> None:
         self.membership = membership
         self.notes = notes
-        self.gate = gate
+        self.start_delay = start_delay
         self.changed = changed
         self._may_have_died_unseen = may_have_died_unseen
 
@@ -89,7 +89,7 @@ class OwnPart:
         note = self.notes.of(job)
         # A careful job continues at once, because it may have an interrupted move to settle.
         has_failed = note.failed_runs > note.misled and not job.careful
-        return self.gate.is_open(volume, job, has_failed=has_failed)
+        return self.start_delay.is_open(volume, job, has_failed=has_failed)
 
     def offline_bricks(self, job: Job) -> list[str]:
         view = self.membership.view()
@@ -128,7 +128,7 @@ class OwnPart:
             job,
             replace(note, earlier=moved, seen=fresh, pid=0, failed_runs=runs, misled=misled_runs),
         )
-        self.gate.ask_bricks_again(job.volume)
+        self.start_delay.ask_bricks_again(job.volume)
         self.changed(job.volume)
 
     def note_result(self, job: Job, result: Progress) -> None:

@@ -22,7 +22,7 @@ from gd2raft.gluster.rebalance.own_part import REPORT_TIMEOUT_S, OwnPart
 from gd2raft.gluster.rebalance.process import key_of
 from gd2raft.gluster.rebalance.process_runs import ProcessRuns
 from gd2raft.gluster.rebalance.stall import StallWatch
-from gd2raft.gluster.rebalance.start_gate import StartGate
+from gd2raft.gluster.rebalance.start_delay import StartDelay
 from gd2raft.gluster.rebalance.workers import Workers
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec
@@ -59,16 +59,16 @@ class Rebalances:
         self._processes = processes
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
-        gate = StartGate(membership, changed, CLIENTS_LEARN_S)
+        start_delay = StartDelay(membership, changed, CLIENTS_LEARN_S)
         self._part = OwnPart(
-            membership, Notes(directory), gate, changed, self._may_have_died_unseen
+            membership, Notes(directory), start_delay, changed, self._may_have_died_unseen
         )
         self._runs = ProcessRuns(self._part, processes, host, port, self._ended)
         self.half_moved: HalfMoved | None = None
 
     async def close(self) -> None:
         await cancel_tasks(*self._tasks.values())
-        await self._part.gate.close()
+        await self._part.start_delay.close()
 
     def spec(self, volume: model.Volume) -> ServiceSpec | None:
         return self._runs.spec(volume)
@@ -82,14 +82,14 @@ class Rebalances:
     def tend(self, volume: model.Volume) -> None:
         """Make sure that this peer's result is reported to the store. Call this before spec()."""
         job = self._part.job_of(volume)
-        self._part.gate.observe(volume, job)
+        self._part.start_delay.observe(volume, job)
         if job is not None and self._part.stored_result(job) is None:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
         """Forget a volume that was deleted or no longer has a local brick."""
         self._runs.forget(volume)
-        self._part.gate.forget(volume)
+        self._part.start_delay.forget(volume)
 
     def wake(self, volume: str) -> None:
         """Check the volume's job now instead of at the next poll, because its state changed."""
@@ -165,7 +165,7 @@ class Rebalances:
                     cause=str(error),
                 )
             await self._until_next_poll(job)
-        self._part.gate.ask_bricks_again(volume)
+        self._part.start_delay.ask_bricks_again(volume)
         self._part.changed(volume)
 
     async def _until_next_poll(self, job: Job) -> None:
@@ -198,7 +198,7 @@ class Rebalances:
                 note = self._part.notes.of(job)
                 flagged = tuple(found.union(note.flagged))
                 self._part.notes.keep(job, replace(note, paused=False, flagged=flagged))
-                self._part.gate.ask_bricks_again(job.volume)
+                self._part.start_delay.ask_bricks_again(job.volume)
                 self._part.changed(job.volume)
             await asyncio.sleep(RETRY_S)
 
@@ -268,7 +268,7 @@ class Rebalances:
             return result
         status = self._processes.status(key_of(job.volume))
         note = self._part.notes.of(job)
-        why = self._part.gate.obstacle(job) or "its process is not running"
+        why = self._part.start_delay.obstacle(job) or "its process is not running"
         if status.pid:
             why = f"its process is running (pid {status.pid}) but has not answered yet"
         if status.last_error:

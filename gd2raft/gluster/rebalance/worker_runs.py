@@ -35,7 +35,7 @@ async def run_once(part: OwnPart, workers: Workers, job: Job) -> Progress | None
     failed_runs = 0 if last.files else note.failed_runs
     total = last.plus(note.earlier)
     part.notes.keep(job, replace(note, earlier=total, failed_runs=failed_runs))
-    part.gate.ask_bricks_again(job.volume)
+    part.start_delay.ask_bricks_again(job.volume)
     if last.status is Status.STOPPED or not part.is_wanted(job.id):
         return None
     if last.status is Status.FAILED and part.may_run_again(job):

@@ -15,7 +15,7 @@ from gd2raft.core.monitoring.clients import throughput
 from gd2raft.core.monitoring.clients.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.feature_context import FeatureContext
 from gd2raft.queries.built_in import PROFILE, History, ProfileWanted
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 from gd2raft.tasks import Worker
 
 AskHere = Callable[[str, str, Mapping[str, Any]], Awaitable[Answered]]

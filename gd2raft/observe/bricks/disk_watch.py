@@ -13,9 +13,9 @@ import os
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from gd2raft.core.copies.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.core.monitoring.bricks.full_sets import OVERRUN_PERCENT
 from gd2raft.core.volumes.brick_layout import INDEX
-from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.observe.bricks.brick_disk import (
     EXHAUSTED_PERCENT,
     Disk,

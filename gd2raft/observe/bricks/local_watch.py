@@ -13,6 +13,8 @@ import msgspec
 
 from gd2raft.brick import heal_index
 from gd2raft.core import model
+from gd2raft.core.copies.heal_blockers import STALLED
+from gd2raft.core.copies.heal_progress import StuckFiles
 from gd2raft.core.monitoring.bricks.codes import (
     BRICK_FULL,
     BRICK_HANGS,
@@ -37,10 +39,8 @@ from gd2raft.core.monitoring.volumes.codes import (
     HEAL_STUCK,
     SPLIT_BRAIN,
 )
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
-from gd2raft.core.volumes.heal_blockers import STALLED
-from gd2raft.core.volumes.heal_progress import StuckFiles
 from gd2raft.core.volumes.stored_format import format_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
@@ -262,7 +262,7 @@ class LocalWatch:
                 )
             if (disk := self._files.disks.get(key)) is not None:
                 # The heal index of a rolled-back brick describes the past.
-                current = suspect_copies.find(self._membership.view(), brick) is None
+                current = restored_copies.find(self._membership.view(), brick) is None
                 heals = disk.heals and current
                 used = f"{disk.percent} % {'of its inodes are used' if disk.inodes else 'used'}"
                 full = msgspec.structs.replace(

@@ -18,7 +18,7 @@ import msgspec
 from gd2raft.brick import heal_index, marks
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import lost_bricks
-from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process.disk_calls import DISKS, Budget
@@ -160,7 +160,7 @@ class SplitBrainSearch:
         view = self._context.view()
         if subvol.type is not model.SubvolumeType.REPLICATE or lost_bricks(view, subvol.bricks):
             return None
-        if any(suspect_copies.find(view, each) is not None for each in subvol.bricks):
+        if any(restored_copies.find(view, each) is not None for each in subvol.bricks):
             return None  # The marks of a rolled-back brick describe the past.
         if not gfids:
             return frozenset()

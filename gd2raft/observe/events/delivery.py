@@ -29,9 +29,9 @@ from gd2raft.core.monitoring.events.webhooks import (
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.volume_authority import pool_id
 from gd2raft.membership import Membership
-from gd2raft.rest.v1.webhooks import NotTaken, Rejected, Sender
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import Worker, wait_event
+from gd2raft.webhook_sender import NotTaken, Rejected, Sender
 
 FORGET_S = 10.0
 SAVE_S = 2.0

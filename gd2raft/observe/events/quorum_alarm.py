@@ -13,7 +13,7 @@ from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.monitoring.events import webhooks
 from gd2raft.membership import Membership
 from gd2raft.observe.events.delivery import RETRY_S, back_off
-from gd2raft.rest.v1.webhooks import NotTaken, Sender
+from gd2raft.webhook_sender import NotTaken, Sender
 
 NAME = "PEER_NO_QUORUM"
 WITH_ETCD = 3

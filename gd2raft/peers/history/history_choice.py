@@ -7,13 +7,13 @@ from typing import NamedTuple
 from gd2raft.core.kv import Versioned
 from gd2raft.core.plan import Conflict, Failed, NotFound, Unavailable
 from gd2raft.core.pool import differences
+from gd2raft.core.pool.recovery_reports import ChoiceInfo, DiscardedInfo
 from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.history_client import UNREACHABLE, Other
 from gd2raft.peers.history.last_survivor import checked_member
 from gd2raft.peers.history.recovery_listener import RecoveryListener
 from gd2raft.peers.membership.member import Member
 from gd2raft.peers.membership.pool_membership import PoolMembership
-from gd2raft.rest.recovery_backend import ChoiceInfo, DiscardedInfo
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.store.raft import history, snapshot
 from gd2raft.store.raft.errors import StorageError

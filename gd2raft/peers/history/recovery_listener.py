@@ -9,13 +9,13 @@ import msgspec
 import structlog
 
 from gd2raft.core.plan import Conflict, Failed, Unavailable
+from gd2raft.core.pool.recovery_reports import ChoiceInfo, DiscardedInfo
 from gd2raft.peers import identity as identities
 from gd2raft.peers.history.history_client import Other
 from gd2raft.peers.history.recovery_notice import NOTICE_FILE, describe_recovery, remember
 from gd2raft.peers.identity import Former, Identity, IdentityError
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
-from gd2raft.rest.recovery_backend import ChoiceInfo, DiscardedInfo
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

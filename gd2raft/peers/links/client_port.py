@@ -10,8 +10,7 @@ import re
 import socket
 from typing import NamedTuple
 
-from gd2raft.core.security.link_proof import CHALLENGE
-from gd2raft.rest.server import LINK_TEST_AGENT
+from gd2raft.core.security.link_proof import CHALLENGE, LINK_TEST_AGENT
 from gd2raft.rpc import sockets, tcp_probes
 
 CONNECT_S = 1.5

@@ -12,8 +12,8 @@ from gd2raft.commands.device_tags import NAME_MAX, TAGS_MAX, VALUE_MAX
 from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.core.addresses import misspelt
+from gd2raft.core.options import read_mostly, tcp_timeouts
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import read_mostly, tcp_timeouts
 from gd2raft.rest.heketi.bodies import Body, documented
 from gd2raft.rest.heketi.replies import Invalid, NotOffered
 from gd2raft.rest.heketi.schemas import GIB, KIB

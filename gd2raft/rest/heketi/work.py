@@ -13,7 +13,8 @@ from gd2raft.core import model
 from gd2raft.core.guards import consent
 from gd2raft.core.plan import OutcomeUnknown, Request, Unavailable
 from gd2raft.core.transactions import walks
-from gd2raft.rest.backend import Api, Done, RequestContext
+from gd2raft.core.transactions.request_context import RequestContext
+from gd2raft.rest.backend import Api, Done
 from gd2raft.tasks import loop_time
 
 USER = "heketi"

@@ -23,8 +23,8 @@ from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import State, hex_of
 from gd2raft.core.storage.heketi import STORAGE
+from gd2raft.core.transactions.request_context import RequestContext
 from gd2raft.core.wording import counted
-from gd2raft.rest.backend import RequestContext
 from gd2raft.rest.call import Call
 from gd2raft.rest.heketi import requests, schemas
 from gd2raft.rest.heketi.bodies import parse

@@ -1,10 +1,10 @@
-"""The REST body that describes a check or a repair (core/volumes/check_results.py)."""
+"""The REST body that describes a check or a repair (core/copies/check_results.py)."""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any
 
-from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
+from gd2raft.core.copies.check_results import CheckProblem, CheckProgress
 from gd2raft.rest.schemas import Shape
 
 

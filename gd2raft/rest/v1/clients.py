@@ -8,9 +8,9 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.monitoring.clients import client_reports
 from gd2raft.core.monitoring.clients.client_reports import Reason, Wanted
+from gd2raft.core.options.client_addresses import ALLOW
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import client_lists
-from gd2raft.core.volumes.client_addresses import ALLOW
 from gd2raft.core.volumes.gluster_versions import release
 from gd2raft.queries.built_in import CLIENT_REPORT
 from gd2raft.rest.backend import Done

@@ -14,8 +14,8 @@ from gd2raft.commands.volume_create import VolumeCreate, plan_create
 from gd2raft.core import model
 from gd2raft.core.plan import Ids, Plan, View
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import SizeInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
 from gd2raft.rest.reply import Reply

@@ -6,12 +6,14 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies import refills
+from gd2raft.core.options import heal_tuning, protections
+from gd2raft.core.options.options import Option, OptionRefused, OptionTable, default_of, find
+from gd2raft.core.options.own_options import OWN_OPTIONS
 from gd2raft.core.plan import NotFound
 from gd2raft.core.security import client_lists, rest_options
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import heal_tuning, jobs, open_files, protections, refills
-from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
-from gd2raft.core.volumes.own_options import OWN_OPTIONS
+from gd2raft.core.volumes import jobs, open_files
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
 

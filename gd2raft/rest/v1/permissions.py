@@ -12,12 +12,12 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model, users
+from gd2raft.core.options.ineffective_options import MULTIPLEX
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.plan import Command
 from gd2raft.core.security.inputs import NAMED, Declaration, Input, Reach, inputs_of
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.users import EVERYTHING, Role
-from gd2raft.core.volumes.option_effects import MULTIPLEX
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.queries import built_in
 from gd2raft.rest import body
 from gd2raft.rest.call import Call

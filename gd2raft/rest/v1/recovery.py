@@ -4,8 +4,8 @@ They are not commands, because they must work without a leader.
 """
 
 from gd2raft.core.plan import Request
+from gd2raft.core.pool.recovery_reports import ChoiceInfo, RecoveryInfo
 from gd2raft.rest.call import Call
-from gd2raft.rest.recovery_backend import ChoiceInfo, RecoveryInfo
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 

@@ -11,9 +11,9 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers, new_copies
+from gd2raft.core.copies.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.core.plan import Failed, Refused
-from gd2raft.core.volumes import heal_blockers, new_copies
-from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.queries import built_in
 from gd2raft.queries.built_in import PendingOnBrick
 from gd2raft.queries.kind import QueryKind

@@ -3,8 +3,9 @@
 import re
 
 from gd2raft.commands import lookup
+from gd2raft.core.options import protections
 from gd2raft.core.plan import Refused
-from gd2raft.core.volumes import mount_lines, protections
+from gd2raft.core.volumes import mount_lines
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Parameter, Routes

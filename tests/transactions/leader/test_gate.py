@@ -19,13 +19,13 @@ from gd2raft.core.guards.effects import BricksFilled, OptionsChanged
 from gd2raft.core.guards.harms import Harm, Kind
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, Failed, Moved, Plan, Refused
-from gd2raft.daemon.admission.gate import Gate
+from gd2raft.core.transactions.request_context import RequestContext
+from gd2raft.daemon.admission.intake import Intake
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import registry
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.rule import Rule
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
-from gd2raft.rest.backend import RequestContext
 from gd2raft.tasks import loop_time
 
 pytestmark = pytest.mark.fast
@@ -39,13 +39,13 @@ async def started(pool: EnginePool) -> None:
 
 def gate_of(
     pool: EnginePool, entries: Sequence[Admission] = (), rules: Sequence[Rule] = ()
-) -> Gate:
+) -> Intake:
     async def resolve(hosts: Sequence[str]) -> dict[str, tuple[str, ...]]:
         return {}
 
     context: Any = KnownPool(peer_id(1), pool.stores[0], peers=pool.records.online)
     member: Any = SimpleNamespace(member=SimpleNamespace(initiator=pool.initiators[0]))
-    return Gate(member, AdmissionRunner(context, resolve, entries, rules), registry())
+    return Intake(member, AdmissionRunner(context, resolve, entries, rules), registry())
 
 
 @scenario
@@ -69,10 +69,10 @@ async def test_a_snapshot_that_waited_for_a_replacement_surveys_the_new_brick(
     pool.before_step = hold
     replacing = asyncio.create_task(pool.run("volume-replace-brick", volume="v", **MOVE))
     await is_locked.wait()
-    gate = gate_of(pool, [Admission(requests=(SnapshotCreate,), prepare=survey)])
+    intake = gate_of(pool, [Admission(requests=(SnapshotCreate,), prepare=survey)])
     request = SnapshotCreate(volname="v", snapname="s", force=True)
     with pytest.raises(Refused, match="would lack data or quorum"):
-        await gate.run_own("snapshot-create", request, 20.0, NONE)
+        await intake.run_own("snapshot-create", request, 20.0, NONE)
     await replacing
 
 
@@ -87,9 +87,9 @@ async def test_a_rule_is_asked_again_if_the_volume_changes_while_it_looks(pool: 
             await pool.run("volume-set", volume="v", options={"user.a": "b"})
         return [f"look {len(seen)}"]
 
-    gate = gate_of(pool, rules=[Rule(effect=BricksFilled, summary="", check=check)])
+    intake = gate_of(pool, rules=[Rule(effect=BricksFilled, summary="", check=check)])
     request = pool.records.request("volume-replace-brick", volume="v", **MOVE)
-    assert await gate.run_own("volume-replace-brick", request, 20.0, NONE) == ["look 2"]
+    assert await intake.run_own("volume-replace-brick", request, 20.0, NONE) == ["look 2"]
     assert seen == [None, "b"]
 
 
@@ -113,19 +113,19 @@ async def set_conditionally(pool: EnginePool, *, is_disturbed: bool) -> None:
     async def wait(context: Any, request: VolumeSet, timeout_s: float) -> list[str]:
         if "user.asked" in request.options:
             own = VolumeSet(volume="v", options={"user.own": "a"})
-            await gate.run_own("volume-set", own, timeout_s, NONE)
+            await intake.run_own("volume-set", own, timeout_s, NONE)
             if is_disturbed:
                 await pool.run("volume-set", volume="v", options={"user.other": "a"})
         return []
 
-    gate = gate_of(pool, [Admission(requests=(VolumeSet,), wait=wait)])
+    intake = gate_of(pool, [Admission(requests=(VolumeSet,), wait=wait)])
     item = pool.stores[0].get(model.volume_key("v"))
     assert item is not None
     expect = (Expect(model.volume_key("v"), item.modified),)
     context = RequestContext(
         request_id="r", user="", timeout_s=20.0, received=loop_time(), expect=expect
     )
-    await gate.run("volume-set", VolumeSet(volume="v", options={"user.asked": "a"}), context)
+    await intake.run("volume-set", VolumeSet(volume="v", options={"user.asked": "a"}), context)
 
 
 @scenario
@@ -162,11 +162,11 @@ def is_set(pool: EnginePool) -> bool:
     return "user.a" in pool.records.view().volume("v").options
 
 
-def with_local_plan(gate: Gate, plan: Any) -> Gate:
+def with_local_plan(intake: Intake, plan: Any) -> Intake:
     """Give the initiator another plan function for `volume set` than the leader has."""
     command = replace(registry().commands["volume-set"], plan=plan)
-    gate._registry = SimpleNamespace(commands={"volume-set": command})
-    return gate
+    intake._registry = SimpleNamespace(commands={"volume-set": command})
+    return intake
 
 
 @pytest.mark.parametrize("place", ["plan", "rule"])
@@ -176,11 +176,11 @@ async def test_an_exception_stops_the_command_and_is_logged(pool: EnginePool, pl
         raise KeyError("planted")
 
     await started(pool)
-    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=broken)])
+    intake = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=broken)])
     if place == "plan":
-        with_local_plan(gate, broken)
+        with_local_plan(intake, broken)
     with capture_logs() as logged, pytest.raises(Failed, match="nothing was done"):
-        await gate.run_own("volume-set", SET, 20.0, UNATTENDED)
+        await intake.run_own("volume-set", SET, 20.0, UNATTENDED)
     assert [line for line in logged if "internal error" in line["event"] and line["exc_info"]]
     assert not is_set(pool)
 
@@ -203,12 +203,12 @@ async def test_the_leader_runs_no_effect_that_the_rules_have_not_seen(
         return [Harm("it ends a mount", kind=Kind.MOUNTS)]
 
     await started(pool)
-    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
+    intake = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
     with pytest.raises(Conflict, match="it ends a mount"):
-        await with_local_plan(gate, plan).run_own("volume-set", SET, 20.0, NONE)
+        await with_local_plan(intake, plan).run_own("volume-set", SET, 20.0, NONE)
     assert not is_set(pool)
 
-    await gate.run_own("volume-set", SET, 20.0, frozenset({"mounts", "exposure"}))
+    await intake.run_own("volume-set", SET, 20.0, frozenset({"mounts", "exposure"}))
     stored = pool.stores[0].list(model.EVENTS)
     recorded = (model.load(key, item.value, events.Event).data for key, item in stored)
     assert [data["accepted"] for data in recorded if "accepted" in data] == ["mounts"]
@@ -222,11 +222,11 @@ async def test_a_harm_does_not_hide_the_result_of_an_earlier_attempt(pool: Engin
         return found
 
     await started(pool)
-    gate = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
+    intake = gate_of(pool, rules=[Rule(effect=OptionsChanged, summary="", check=check)])
     context = RequestContext(
         request_id="r", user="", timeout_s=20.0, received=loop_time(), idempotency_key="k"
     )
-    done = await gate.run("volume-set", SET, context)
+    done = await intake.run("volume-set", SET, context)
     await pool.run("volume-reset", volume="v", options=["user.a"])
     found.append(Harm("it loses data"))
-    assert (await gate.run("volume-set", SET, context)).revision == done.revision
+    assert (await intake.run("volume-set", SET, context)).revision == done.revision

@@ -5,13 +5,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.findings import (
-    About,
-    Advice,
-    Code,
-    Finding,
-    brick_name,
-)
+from gd2raft.core.copies.brick_survey import started_volumes
+from gd2raft.core.copies.heal_blockers import NO_ROOM_PERCENT
+from gd2raft.core.findings import About, Advice, Code, Finding, brick_name
 from gd2raft.core.monitoring.bricks import crashes, disk_places, full_sets, old_files
 from gd2raft.core.monitoring.bricks.codes import (
     BRICK_FULL,
@@ -35,11 +31,9 @@ from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.storage.codes import BRICK_NOT_MOUNTED, DEVICE_FAILED, DEVICE_MISPLACED
 from gd2raft.core.monitoring.volumes import redundancy
 from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
+from gd2raft.core.restored_bricks import brick_lists, restored_copies
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions import walks
-from gd2raft.core.volumes import brick_lists, suspect_copies
-from gd2raft.core.volumes.brick_survey import started_volumes
-from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.core.volumes.stored_format import format_of
 from gd2raft.core.volumes.volume_services import SELF_HEAL
 
@@ -132,7 +126,7 @@ def _of_full_bricks(view: ObservedView) -> Iterator[Finding]:
 
 
 def _of_stale_bricks(view: model.View) -> Iterator[Finding]:
-    for volume in suspect_copies.volumes(view):
+    for volume in restored_copies.volumes(view):
         yield from redundancy.stale_bricks(view, volume)
 
 

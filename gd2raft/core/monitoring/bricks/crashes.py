@@ -7,7 +7,7 @@ from gd2raft.core.findings import About, Finding, Severity, brick_name
 from gd2raft.core.monitoring.bricks.codes import PROCESS_CRASHED
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import ObservedView
-from gd2raft.core.volumes import misplaced
+from gd2raft.core.restored_bricks import misplaced
 from gd2raft.core.wording import listed
 
 KILLS_MIN = 3

@@ -6,12 +6,12 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Advice, Finding, brick_name
 from gd2raft.core.monitoring.bricks.codes import BRICK_MISPLACED, BRICKS_OUTDATED
 from gd2raft.core.monitoring.storage.codes import DEVICE_MISPLACED
-from gd2raft.core.volumes import brick_lists, misplaced, suspect_copies
+from gd2raft.core.restored_bricks import brick_lists, misplaced, restored_copies
 
 
 def of_bricks(view: model.View) -> Iterator[Finding]:
     reported = set()
-    for volume in suspect_copies.volumes(view):
+    for volume in restored_copies.volumes(view):
         for brick in volume.bricks():
             if stamp := misplaced.stamp_at(view, brick):
                 reported.add((brick.peer_id, brick.path))
@@ -57,7 +57,7 @@ def _of_wrong_directory(
 ) -> Finding:
     name = brick_name(view, brick)
     what = (
-        f"volume {volume.name}: brick {name} {suspect_copies.describe_owner(view, volume, stamp)}"
+        f"volume {volume.name}: brick {name} {restored_copies.describe_owner(view, volume, stamp)}"
     )
     do, run = misplaced.advice_for(view, volume, brick)
     place = (name, brick.peer_id, volume.name)

@@ -7,7 +7,8 @@ The old sets of a volume that has grown therefore stay about 90 % full, which is
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.monitoring.observations import ObservedView
-from gd2raft.core.volumes import free_space, option_values
+from gd2raft.core.options import option_values
+from gd2raft.core.volumes import free_space
 
 OVERRUN_PERCENT = 95
 """Half of the default reserve is left. The other half is for files that were still being written."""

@@ -11,15 +11,15 @@ from gd2raft.core.monitoring.bricks.codes import (
     OLD_FILES_ADVICE,
     OLD_FILES_FILL_BRICK,
 )
+from gd2raft.core.restored_bricks import restored_copies
+from gd2raft.core.restored_bricks.restored_copies import OldFiles
 from gd2raft.core.storage.placement import shown
-from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
-from gd2raft.core.volumes.suspect_copies import OldFiles
 from gd2raft.core.wording import counted
 
 
 def find(view: model.View) -> Iterator[Finding]:
-    for volume, brick, old in suspect_copies.old_files(view):
+    for volume, brick, old in restored_copies.old_files(view):
         name = brick_name(view, brick)
         is_full = any(each.code == BRICK_FULL.name for each in conditions.of_brick(view, brick))
         code = OLD_FILES_FILL_BRICK if is_full else OLD_FILES
@@ -28,7 +28,7 @@ def find(view: model.View) -> Iterator[Finding]:
             f"{counted(old.files, 'old file')} ({shown(old.size)}) in {SET_ASIDE_DIRECTORY}"
             + _examples(old)
         )
-        purge = suspect_copies.command(view, volume, brick, "purge")
+        purge = restored_copies.command(view, volume, brick, "purge")
         place = name, brick.peer_id, volume.name
         yield Finding(code, what, About.BRICK, *place, do=f"{OLD_FILES_ADVICE}: {purge}", run=purge)
 

@@ -20,9 +20,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from gd2raft.core import events, model
+from gd2raft.core.copies import availability
 from gd2raft.core.events import Event, Severity
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.stored_format import format_of
 
 PORT = 55555

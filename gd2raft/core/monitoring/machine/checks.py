@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from gd2raft.core import model
+from gd2raft.core.copies.brick_survey import started_volumes
 from gd2raft.core.findings import About, Code, Finding, catalog
 from gd2raft.core.monitoring.conditions import MACHINE
 from gd2raft.core.monitoring.feature_checks import HealthCheck
@@ -14,11 +15,10 @@ from gd2raft.core.monitoring.machine.codes import SERVER_QUORUM_LOST, TLS_UNUSAB
 from gd2raft.core.monitoring.observations import Notice, ObservedView, peer_name
 from gd2raft.core.monitoring.operations.codes import HEALTH_CHECK_FAILED
 from gd2raft.core.monitoring.storage.codes import DEVICE_FAILED
+from gd2raft.core.options.option_values import truth
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.security import volume_tls
 from gd2raft.core.storage import devices, disk_copies
-from gd2raft.core.volumes.brick_survey import started_volumes
-from gd2raft.core.volumes.option_values import truth
 
 
 def _of_notices(view: ObservedView) -> Iterator[Finding]:

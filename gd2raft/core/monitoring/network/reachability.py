@@ -13,11 +13,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.addresses import ip_address, is_loopback
-from gd2raft.core.findings import (
-    About,
-    Finding,
-    brick_name,
-)
+from gd2raft.core.findings import About, Finding, brick_name
 from gd2raft.core.monitoring.network.codes import (
     BRICK_UNREACHABLE,
     CLIENT_CUT_OFF,
@@ -25,9 +21,9 @@ from gd2raft.core.monitoring.network.codes import (
     MOUNT_FAILED,
     PEER_UNREACHABLE,
 )
+from gd2raft.core.options import option_conflicts
+from gd2raft.core.options.options import ADDRESS_FAMILY
 from gd2raft.core.security import client_lists, former_peers
-from gd2raft.core.volumes import option_conflicts
-from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.core.wording import listed
 
 GROUP_MAX = 12

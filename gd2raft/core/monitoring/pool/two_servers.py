@@ -3,11 +3,11 @@
 from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model
+from gd2raft.core.copies.availability import usable
 from gd2raft.core.findings import About, Finding
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.monitoring.pool.codes import TWO_SERVERS
 from gd2raft.core.pool import server_quorum
-from gd2raft.core.volumes.availability import usable
 
 NAMED_MAX = 3
 

@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
+from gd2raft.core.copies import heal_blockers
 from gd2raft.core.findings import Code, Finding, Serving, brick_name
 from gd2raft.core.monitoring.conditions import is_expected_of
 from gd2raft.core.monitoring.pool.codes import PEER_OFFLINE
 from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING, VOLUME_DEGRADED
 from gd2raft.core.storage import drains, volume_moves
-from gd2raft.core.volumes import heal_blockers
 
 
 def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:

@@ -5,11 +5,9 @@ from collections.abc import Iterable, Iterator
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.findings import (
-    About,
-    Advice,
-    Finding,
-)
+from gd2raft.core.copies import heal_blockers, rating, stopped_heals, stored_evidence
+from gd2raft.core.copies.availability import usable
+from gd2raft.core.findings import About, Advice, Finding
 from gd2raft.core.monitoring.bricks.codes import BRICK_FULL, BRICK_OFFLINE
 from gd2raft.core.monitoring.conditions import FILES_BUSY, POOL, WRITES_INTERRUPTED, of_brick
 from gd2raft.core.monitoring.feature_checks import HealthCheck
@@ -31,20 +29,11 @@ from gd2raft.core.monitoring.volumes.codes import (
     VOLUME_OFFLINE,
     VOLUME_UNKNOWN,
 )
+from gd2raft.core.options import protections, tcp_timeouts
+from gd2raft.core.options.ineffective_options import SHARD
+from gd2raft.core.options.option_conflicts import has_unordered_shards
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import (
-    heal_blockers,
-    jobs,
-    protections,
-    rating,
-    stale_layouts,
-    stopped_heals,
-    stored_evidence,
-    tcp_timeouts,
-)
-from gd2raft.core.volumes.availability import usable
-from gd2raft.core.volumes.option_conflicts import has_unordered_shards
-from gd2raft.core.volumes.option_effects import SHARD
+from gd2raft.core.volumes import jobs, stale_layouts
 from gd2raft.core.wording import counted, listed
 
 NAMED_MAX = 10

@@ -4,8 +4,8 @@ from gd2raft.core.findings import Code, Events, Serving, Severity
 from gd2raft.core.monitoring.bricks import codes as bricks
 from gd2raft.core.monitoring.network import codes as network
 from gd2raft.core.monitoring.pool import codes as pool
-from gd2raft.core.volumes import tcp_timeouts
-from gd2raft.core.volumes.option_conflicts import ORDERED
+from gd2raft.core.options import tcp_timeouts
+from gd2raft.core.options.option_conflicts import ORDERED
 
 HEAL_STOPPED = Code(
     "HEAL_STOPPED",

@@ -7,22 +7,18 @@ from collections.abc import Set as AbstractSet
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.findings import (
-    About,
-    Advice,
-    Finding,
-    brick_name,
-)
+from gd2raft.core.copies import availability, rating
+from gd2raft.core.copies.availability import Copies, Copy
+from gd2raft.core.copies.rating import NO_EVIDENCE, Evidence, Fault
+from gd2raft.core.copies.refills import running
+from gd2raft.core.findings import About, Advice, Finding, brick_name
 from gd2raft.core.monitoring.bricks.codes import BRICK_REVERTED, BRICK_STALE
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.volumes.codes import VOLUME_DEGRADED
+from gd2raft.core.options.option_values import truth
+from gd2raft.core.restored_bricks import generations, misplaced, restored_copies
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import availability, generations, misplaced, rating, suspect_copies
-from gd2raft.core.volumes.availability import Copies, Copy
-from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
-from gd2raft.core.volumes.refills import running
 from gd2raft.core.wording import counted
 
 XFS_FSTAB_OPTIONS = "noatime,wsync,nofail,x-systemd.before=gd2raft-shutdown.service"
@@ -97,8 +93,8 @@ def degraded(
     suspects = {
         brick.id: "has a wrong directory"
         if misplaced.stamp_at(view, brick)
-        else suspect_copies.verdict(suspect)
-        for brick, suspect in suspect_copies.of_volume(view, volume)
+        else restored_copies.verdict(suspect)
+        for brick, suspect in restored_copies.of_volume(view, volume)
     }
     copies, suspects = {**dict.fromkeys(suspects, Copy.STALE), **copies}, lasting | suspects
     lacking = availability.incomplete(volume, copies)
@@ -140,9 +136,9 @@ def _advice_while_healing(volume: model.Volume) -> Advice:
 def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     """Report the bricks that have lost writes without the knowledge of self-heal."""
     for brick in volume.bricks():
-        suspect = suspect_copies.find(view, brick)
+        suspect = restored_copies.find(view, brick)
         if suspect is not None and not misplaced.stamp_at(view, brick):
-            name, why = brick_name(view, brick), suspect_copies.describe(view, volume, suspect)
+            name, why = brick_name(view, brick), restored_copies.describe(view, volume, suspect)
             what, place = (
                 f"volume {volume.name}: brick {name} {why}",
                 (name, brick.peer_id, volume.name),
@@ -165,8 +161,8 @@ def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick)
     """Return the advice for a stale brick. It has a command only if there is nothing to choose."""
     if (elsewhere := misplaced.advice_for(view, volume, brick)).do:
         return elsewhere
-    refill, trust = (suspect_copies.command(view, volume, brick, a) for a in ("refill", "trust"))
-    if (suspect := suspect_copies.find(view, brick)) is None:
+    refill, trust = (restored_copies.command(view, volume, brick, a) for a in ("refill", "trust"))
+    if (suspect := restored_copies.find(view, brick)) is None:
         left = generations.is_left_behind(brick)
         do = f"The rest of its set was restored, so fill it again: {refill}"
         return Advice(do, refill) if left else Advice()
@@ -178,14 +174,14 @@ def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick)
         return Advice(
             f"Restore the lost files if you can, and then clear this finding: {trust}", trust
         )
-    if not suspect_copies.is_held(view, volume, suspect):
+    if not restored_copies.is_held(view, volume, suspect):
         return Advice(
             f"If this brick's machine was restored, run `{refill}`. Otherwise run `{trust}`."
         )
     subvol = next(subvol for subvol in volume.subvols if brick in subvol.bricks)
     others = [b for b in subvol.bricks if b != brick and b.type is model.BrickType.BRICK]
     lost = lost_bricks(view, others)
-    current = [b for b in others if b.id not in lost and not suspect_copies.find(view, b)]
+    current = [b for b in others if b.id not in lost and not restored_copies.find(view, b)]
     obstacle = ""
     if suspect.comparison is not None and suspect.comparison.obstacle:
         obstacle = (

@@ -10,11 +10,11 @@ from collections.abc import Iterable
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
+from gd2raft.core.options.ineffective_options import SHARD
+from gd2raft.core.options.option_values import SIZE_UNITS, ValueRefused, size_bytes, truth
 from gd2raft.core.plan import Refused, View
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.transactions.previous_values import PREVIOUS
-from gd2raft.core.volumes.option_effects import SHARD
-from gd2raft.core.volumes.option_values import SIZE_UNITS, ValueRefused, size_bytes, truth
 from gd2raft.core.volumes.volume_paths import ROOT_GFID as ROOT_GFID
 from gd2raft.core.volumes.volume_paths import check_path as check_path
 from gd2raft.core.wording import some

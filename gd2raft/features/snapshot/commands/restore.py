@@ -14,10 +14,10 @@ from gd2raft.commands import disk_copies, lookup, shrink
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.restored_bricks.generations import left_behind, rewritten
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.requests import FOUND
-from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.core.wording import some
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common

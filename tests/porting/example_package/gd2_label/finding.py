@@ -6,7 +6,7 @@ from gd2_label.option import is_sealed
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
-from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.options.option_values import truth
 
 SEALED_WRITABLE = Code(
     "SEALED_WRITABLE",

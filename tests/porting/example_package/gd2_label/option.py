@@ -2,9 +2,9 @@
 
 from gd2raft.core import model
 from gd2raft.core.guards.effects import BricksChanged, OptionsChanged
+from gd2raft.core.options.options import Option
+from gd2raft.core.options.own_options import is_on
 from gd2raft.core.plan import Plan, Refused, Request, View
-from gd2raft.core.volumes.options import Option
-from gd2raft.core.volumes.own_options import is_on
 from gd2raft.extension.rule import Rule
 
 SEALED = Option(

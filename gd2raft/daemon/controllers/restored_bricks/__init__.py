@@ -1,0 +1,1 @@
+"""The controllers that publish, compare and refill the restored bricks of this peer."""
