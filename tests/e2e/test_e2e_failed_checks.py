@@ -11,7 +11,7 @@ from gd2raft.core.monitoring.volumes import checks
 def broken(*arguments):
     raise KeyError("planted secret")
 
-checks._of_unknown_bricks = broken
+checks._rate_copies = broken
 """
 
 
