@@ -17,6 +17,7 @@ import sys
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
+import durations
 import hypothesis
 import psutil
 import pytest
@@ -24,6 +25,7 @@ import recording
 import structlog
 import tiers
 from _pytest.nodes import coerce_node_id
+lazy from kit import daemon_logs  # pytest must first be told to rewrite the kit's assertions.
 
 from bench import debian
 from gd2raft.daemon import safe_decoding
@@ -34,6 +36,7 @@ pytest.register_assert_rewrite(
 
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
+SLOW_GROUP_S = 30.0
 
 
 def lacking_for_real() -> list[str]:
@@ -50,6 +53,7 @@ def lacking_for_real() -> list[str]:
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     pluginmanager.register(tiers)
     pluginmanager.register(recording)
+    pluginmanager.register(durations)
     parser.addoption(
         "--debian", type=int, choices=(12, 13), help="use that release's GlusterFS (10.3 or 11.1)"
     )
@@ -133,15 +137,15 @@ def pytest_collection_finish() -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     tiers.select(config, items)
     if config.getoption("loadgroup", False):
-        order_for_workers(config, items)
+        order_for_workers(items, durations.read(config.rootpath))
 
 
-def order_for_workers(config: pytest.Config, items: list[pytest.Item]) -> None:
+def order_for_workers(items: list[pytest.Item], stored: dict[str, float]) -> None:
     """Group and order the tests for `--dist=loadgroup`, where a free worker takes the next group.
 
     A group is a file, so that its fixtures are built once, or one real test that shares nothing.
-    Real tests mostly wait and the others compute, so they are mixed evenly. Slow groups start
-    early, and only fast ones are left at the end.
+    Each kind of group runs from its slowest to its fastest, so that no worker is left alone at the
+    end. Slow groups are spread among the others, because their daemons would starve together.
     """
     groups: dict[str, list[pytest.Item]] = {}
     for item in items:
@@ -152,19 +156,22 @@ def order_for_workers(config: pytest.Config, items: list[pytest.Item]) -> None:
             item._id = coerce_node_id(f"{item.nodeid}@{name}")
             assert item.nodeid.endswith(f"@{name}"), "pytest keeps a test's id elsewhere now"
         groups.setdefault(name, []).append(item)
-    long, other, fast = [], [], []
-    for group in random.Random(0).sample(list(groups.values()), len(groups)):
-        real = sum(item.get_closest_marker("real") is not None for item in group)
-        if real > 1 or _deadline_s(group) > float(config.getini("timeout")):
-            long.append(group)
+
+    def expected_s(group: list[pytest.Item]) -> float:
+        return sum(durations.expected_s(item, stored) for item in group)
+
+    shuffled = random.Random(0).sample(list(groups.values()), len(groups))
+    slow, other, fast = [], [], []
+    for group in sorted(shuffled, key=expected_s, reverse=True):
+        if expected_s(group) > SLOW_GROUP_S:
+            slow.append(group)
+        elif all(item.get_closest_marker("fast") for item in group):
+            fast.append(group)
         else:
-            (fast if all(item.get_closest_marker("fast") for item in group) else other).append(
-                group
-            )
-    long.sort(key=_deadline_s, reverse=True)
+            other.append(group)
     places = [
         (begin + (end - begin) * number / len(kind), group)
-        for kind, begin, end in ((long, 0.0, 0.55), (other, 0.0, 0.8), (fast, 0.7, 1.0))
+        for kind, begin, end in ((slow, 0.0, 0.55), (other, 0.0, 0.8), (fast, 0.7, 1.0))
         for number, group in enumerate(kind)
     ]
     items[:] = [item for _, group in sorted(places, key=lambda place: place[0]) for item in group]
@@ -176,10 +183,13 @@ def _shares_a_fixture(item: pytest.Item) -> bool:
     return any(found[-1].scope != "function" and found[-1].baseid for found in fixtures)
 
 
-def _deadline_s(group: list[pytest.Item]) -> float:
-    """Return the longest timeout that one of its tests sets, or 0."""
-    markers = (item.get_closest_marker("timeout") for item in group)
-    return max((float(marker.args[0]) for marker in markers if marker and marker.args), default=0.0)
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None]:
+    """Fail a test whose daemons have logged an internal error, also if it has failed already."""
+    try:
+        return (yield)
+    finally:
+        daemon_logs.check()
 
 
 @pytest.fixture(autouse=True)

@@ -80,6 +80,11 @@ def debian_option(words: list[str]) -> list[str]:
     return []
 
 
+def is_whole_tier(words: list[str]) -> bool:
+    """Return whether these arguments of pytest leave out no test."""
+    return {*words} <= {*debian_option(words), "--store-durations"}
+
+
 def names_later_tiers(words: list[str]) -> bool:
     """Return whether these arguments of pytest name tests beyond the first tier."""
     if not any((ROOT / word.partition("::")[0]).exists() for word in words):
@@ -96,10 +101,13 @@ def run_system_tier(words: list[str]) -> int:
         code = run_to_its_end(*pytest_words(SYSTEM_WORKERS), *recorded, *words)
         failures = {each.test: each for each in outcomes.read(Path(record.name))}
         failed = Path(listing.name).read_text().splitlines()
-        if code == 0 and not words:
+        if code == 0 and is_whole_tier(words) and not debian_option(words):
             RERUN_RECORD.unlink(missing_ok=True)
         # A name without "::" is a file that could not be imported.
         if code != 1 or not 0 < len(failed) <= RERUNS_MAX or not all("::" in n for n in failed):
+            return code
+        if any("InternalErrorLogged" in each.reason for each in failures.values()):
+            say("a daemon has logged an internal error, so no test gets a second attempt")
             return code
         RERUN_RECORD.write_text("".join(f"{name}\n" for name in failed))
         say("running the failed tests again in a new process")

@@ -18,6 +18,7 @@ checks._rate_copies = broken
 def test_a_failed_check_is_shown_and_makes_its_volumes_unknown(make_pool: MakePool) -> None:
     pool = make_pool(1)
     (peer,) = pool.peers
+    peer.planted_error = "planted secret"
     peer.altered(PLANT_BUG, after_imports=True)
     pool.start().form()
     pool.made("v")

@@ -36,7 +36,7 @@ def test_a_controller_and_a_worker_that_raise_are_reported_until_they_work_again
     flag.touch()
     pool = make_pool(2)
     broken, other = pool.peers
-    pool.tasks_may_fail = True
+    broken.planted_error = "planted secret"
     broken.altered(PLANT_BUGS.format(flag=str(flag)), after_imports=True)
     pool.start().form()
 

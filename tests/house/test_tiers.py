@@ -1,9 +1,11 @@
 """Checks which tests a run selects, skips and repeats, on a small project with our conftest.py."""
 
+import json
 import re
 import subprocess
 from pathlib import Path
 
+import durations
 import pytest
 from pytest_kit import run, stop
 
@@ -39,6 +41,22 @@ def test_system(): pass
 @pytest.mark.parametrize("number", [1])
 def test_long(number): pass
 """
+LOGGING = """
+import pathlib
+from kit import daemon_logs
+
+def log(line, planted=""):
+    daemon_logs.watch(pathlib.Path("daemon.log"), planted)
+    with open("daemon.log", "a") as file:
+        print(line, file=file)
+
+def test_bug(): log("level='error' event='internal error in a rule'")
+def test_later(): log("level='warning' error='tlsv1 alert internal error'")
+def test_thread(): log("Traceback (most recent call last):\\n  File x\\nKeyError: 7")
+def test_planted(): log("exception='Traceback (most recent call last): KeyError: 1'", "KeyError")
+def test_other(): log("exception='Traceback (most recent call last): OSError: 1'", "KeyError")
+"""
+PARALLEL = ("-pxdist.plugin", "-n1", "--dist=loadgroup", "-otimeout=9", "-ppytest_timeout")
 ONLY_LONG = "import pytest\n@pytest.mark.long\ndef test_alone(): pass\n"
 
 
@@ -126,16 +144,28 @@ def test_the_listed_failures_of_a_parallel_run_can_be_run_again(project: Path) -
         "import pytest\n@pytest.mark.parametrize('text', ['a@b.c', 'd e'])\n"
         "def test_with(text): assert False\ndef test_without(): assert False\n"
     )
-    run(
-        project,
-        "-pxdist.plugin",
-        "-n1",
-        "--dist=loadgroup",
-        "-otimeout=9",
-        "-ppytest_timeout",
-        "--failed-to=failed",
-    )
+    run(project, *PARALLEL, "--failed-to=failed")
     assert "3 failed" in run(project, *(project / "failed").read_text().splitlines()).stdout
+
+
+def test_stored_durations_put_the_slowest_test_first_and_follow_the_tests(project: Path) -> None:
+    (file := project / durations.FILE).parent.mkdir(parents=True)
+    earlier = {"listed": 7.0, "real": 8.0, "system": 5.0, "long": 9.0, "removed": 1.0}
+    file.write_text(json.dumps({f"test_mixed.py::test_{k}": v for k, v in earlier.items()}))
+    options = (*PARALLEL, "--no-loadscope-reorder", "--store-durations")
+    done = run(project, "test_mixed.py", *options)
+    order = re.findall(r"PASSED \S+::test_([a-z]+)", done.stdout)
+    assert order == ["real", "listed", "plain", "system"]
+    stored = {name.partition("::test_")[2]: s for name, s in durations.read(project).items()}
+    assert stored.keys() == {"real", "system", "long"}
+    assert stored["real"] != earlier["real"] and stored["long"] == earlier["long"]
+
+
+def test_an_internal_error_in_a_daemons_log_fails_only_the_test_that_met_it(project: Path) -> None:
+    (project / "test_mixed.py").write_text(LOGGING)
+    done = run(project)
+    assert passed(done) == "later planted"
+    assert "3 failed" in done.stdout and "KeyError: 7" in done.stdout
 
 
 def test_one_line_reports_the_tests_that_need_root(project: Path) -> None:

@@ -22,6 +22,7 @@ from urllib.parse import quote, urlencode
 from bench.rig.ours import join_secret
 from gd2cli.transport import token
 
+from . import daemon_logs
 from .forked import daemon_after
 from .machine import Machine, Namespaced, Running
 from .waiting import DEADLINE_S, until
@@ -96,6 +97,7 @@ class Peer:
         self.process: Running | None = None
         self.cut_off = False
         self.accepts_lab_bricks = True  # A test of the harms of new bricks turns this off.
+        self.planted_error = ""  # Any internal error without this text fails the test.
         self.program: list[Path | str] = [BIN / "gd2raft"]
         self.configure(**settings)
 
@@ -137,6 +139,7 @@ class Peer:
         """Start the daemon without waiting for it. See `ready`."""
         assert self.process is None or self.process.poll() is not None, f"{self} runs already"
         self.process = self.machine.start([*self.program, "--config", self.config], self.log)
+        daemon_logs.watch(self.log, self.planted_error)
         return self
 
     def ready(self) -> Peer:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from . import daemon_logs
 from .machine import SETTINGS, USUAL, Machine
 from .peer import Peer, PeerResponse
 from .waiting import until
@@ -87,7 +88,6 @@ class Pool:
     def __init__(self, machines: Sequence[Machine], spare: Sequence[Machine] = ()) -> None:
         self.peers = [Peer(machine) for machine in machines]
         self.spare = spare
-        self.tasks_may_fail = False  # Otherwise a background task that raises fails the test.
         self.mounts: list[Mount] = []
 
     def __getitem__(self, number: int) -> Peer:
@@ -265,13 +265,7 @@ class Pool:
             if f" {self[0].directory.parent}/" in line
         ]
         assert not mounted, f"still mounted: {mounted}"
-        assert self.tasks_may_fail or not (failed := self._failed_tasks()), failed
-
-    def _failed_tasks(self) -> list[str]:
-        """Return the log lines of background tasks that raised, which a restart would hide."""
-        logs = [peer.log for peer in self.peers if peer.log.exists()]
-        lines = (line for log in logs for line in log.read_text(errors="replace").splitlines())
-        return [line for line in lines if "failed and restarts in" in line][:3]
+        daemon_logs.check()
 
     def _unmount_bricks(self) -> None:
         """Unmount the bricks on devices, which outlive a daemon and a failed test."""
