@@ -28,6 +28,7 @@ from _pytest.nodes import coerce_node_id
 lazy from kit import daemon_logs  # pytest must first be told to rewrite the kit's assertions.
 
 from bench import debian
+from bench.rig import namespaces
 from gd2raft.daemon import safe_decoding
 
 pytest.register_assert_rewrite(
@@ -81,6 +82,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # program its imports.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
+    namespaces.BEFORE_REMOVAL[:] = [daemon_logs.check_rig]
     gc.set_threshold(50_000)
     safe_decoding.install()  # Tests run parts of the daemon, with their threads, in this process.
     # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is a

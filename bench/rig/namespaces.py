@@ -26,7 +26,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import IO
@@ -98,6 +98,9 @@ ip link add br1 up type bridge
 echo ready
 while read -r _; do :; done
 """
+
+BEFORE_REMOVAL: list[Callable[[Path], None]] = []
+"""Each is called with the directory of every rig that has stopped. Tests read the logs there."""
 
 
 class RigError(RuntimeError):
@@ -494,8 +497,14 @@ class Rig:
             space.close()
         self.hosts = []
         self._switch = None
-        if not self.keep and self.directory != Path():
-            shutil.rmtree(self.directory, ignore_errors=True)
+        if self.directory == Path():
+            return
+        try:
+            for inspect in BEFORE_REMOVAL:
+                inspect(self.directory)
+        finally:
+            if not self.keep:
+                shutil.rmtree(self.directory, ignore_errors=True)
 
 
 def address_of(number: int) -> str:

@@ -2,7 +2,7 @@
 
 A daemon survives most of its bugs: it logs the exception, and restarts the task or refuses the
 request. A test that retries would never notice. tests/conftest.py therefore calls `check` after each
-test, and a pool calls it when it closes.
+test, and so does each pool and rig when it closes.
 """
 
 import os
@@ -12,6 +12,7 @@ from pathlib import Path
 
 # OpenSSL calls one of the alerts that a client can send "internal error".
 SIGNS = re.compile(r"Traceback \(most recent call last\)|(?<!alert )internal error|report this bug")
+RIG_LOGS = ("*/gd2raft.log", "*/log/gd2raft/gd2raft.log")
 SHOWN_MAX = 3
 RAW_TRACEBACK_LINES = 40
 """Python itself prints the exception of a thread, on as many lines as it needs."""
@@ -48,6 +49,14 @@ def check() -> None:
         found += [f"{error}\nin {file}" for error in errors_in(text, log.planted)]
     if found:
         raise InternalErrorLogged("\n\n".join(found[:SHOWN_MAX]))
+
+
+def check_rig(directory: Path) -> None:
+    """Check the daemons of a rig that a driver in bench/ has used, before their logs are removed."""
+    for pattern in RIG_LOGS:
+        for file in directory.glob(pattern):
+            watch(file)
+    check()
 
 
 def errors_in(text: str, planted: str = "") -> list[str]:
