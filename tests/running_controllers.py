@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Any
 
 import msgspec
-from memberships import KnownPool
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.changes import Listener, Listeners, OwnVolumes
 from gd2raft.core.plan import Change, make_commit

@@ -17,8 +17,8 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from bench.chaos.pool import Daemon, Pool
+from bench.common.linearizability import Operation, Recorder
 from bench.rig.rest_client import RestClient, RestResponse
-from tests.store.linearizability import Operation, Recorder
 
 GENERATION_S = 60.0
 REGISTERS = 3

@@ -15,12 +15,12 @@ import msgspec
 
 from bench.chaos.clients import LocalRead, Results, _value_of
 from bench.chaos.pool import Daemon, Pool
+from bench.common.linearizability import NotLinearizable, Operation, Undecided, check
 from bench.rig.rest_client import RestClient
 from gd2raft.store.raft.disk import RealDisk
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import load
-from tests.store.linearizability import NotLinearizable, Operation, Undecided, check
 
 STEPS_MAX = 3_000_000
 

@@ -1,6 +1,6 @@
 """`bench sim`: simulates whole pools, one for each seed, and plants bugs to test the simulator.
 
-Each run is the real store on a virtual clock, network and disk (tests/store/sim.py). It checks the
+Each run is the real store on a virtual clock, network and disk (bench/simulation/store/sim.py). It checks the
 logs' invariants and the linearizability of the clients' histories. A failing run prints its seed,
 the violation, and the command that replays it.
 """
@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.common import arguments, report
-from tests.store import planted, sim, simdisks, simrestores, simtransactions
+from bench.simulation.store import planted, sim, simdisks, simrestores, simtransactions
 
 PLANTED = {
     "acknowledge_before_fsync": "a follower acknowledges before its fsync",
@@ -232,10 +232,10 @@ def _write_docs(
         "",
         f"- Commit {report.commit()}; {report.machine()}.",
         f"- Seeds {options.seed} to {options.seed + options.runs - 1}. Odd seeds have 3 peers, and even seeds have 5. "
-        "Every eighth seed restores peers from backups, in a pool of 2, 3 or 5 (`python -m tests.store.simrestores SEED`). "
-        "Every sixteenth has slow, hanging and failing disks (`python -m tests.store.simdisks SEED`).",
+        "Every eighth seed restores peers from backups, in a pool of 2, 3 or 5 (`python -m bench.simulation.store.simrestores SEED`). "
+        "Every sixteenth has slow, hanging and failing disks (`python -m bench.simulation.store.simdisks SEED`).",
         f"- Repeat: `./dev bench sim --runs {options.runs} --seed {options.seed} --write-docs`; "
-        "to trace one seed, run `python -m tests.store.sim SEED`, or `python -m tests.store.simtransactions SEED` if it is a multiple of 4.",
+        "to trace one seed, run `python -m bench.simulation.store.sim SEED`, or `python -m bench.simulation.store.simtransactions SEED` if it is a multiple of 4.",
         "",
         report.markdown(rows),
     ]
@@ -248,6 +248,6 @@ def _write_docs(
         )
         lines += [
             "",
-            f"To check the simulator, the {len(found)} bugs of `tests/store/planted.py` are planted and searched for from seed 0. {verdict}",
+            f"To check the simulator, the {len(found)} bugs of `bench/simulation/store/planted.py` are planted and searched for from seed 0. {verdict}",
         ]
     report.submit("sim", "\n".join(lines))

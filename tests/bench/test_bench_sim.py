@@ -8,7 +8,7 @@ import pytest
 
 from bench.common import report
 from bench.simulation import sim as bench_sim
-from tests.store import planted, sim
+from bench.simulation.store import planted, sim
 from tests.store.found_bugs import FOUND
 
 
@@ -26,7 +26,7 @@ def test_a_failing_seed_is_shown_with_its_replay_command(monkeypatch: pytest.Mon
     output: list[str] = []
     lives = list(bench_sim._watched(iter([bench_sim.live(77)]), 1, output.append))
     assert output == [
-        "FAILED: AssertionError: seed 77: a write was lost\n  replay: python -m tests.store.sim 77"
+        "FAILED: AssertionError: seed 77: a write was lost\n  replay: python -m bench.simulation.store.sim 77"
     ]
     shown = bench_sim._json(lives, lives, [("stale_read", 64, "...")])
     assert json.loads(json.dumps(shown)) == {

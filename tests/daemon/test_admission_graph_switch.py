@@ -7,6 +7,7 @@ import pytest
 from evacuation_kit import Fleet
 from pool_kit import host, peer_id
 
+from bench.simulation.store.simworld import SimLoop
 from gd2raft.core import model
 from gd2raft.core.guards.consent import NONE, OPEN_FILES_HEADER, UNATTENDED, Consent, settle
 from gd2raft.core.plan import Conflict, Plan
@@ -15,7 +16,6 @@ from gd2raft.daemon.admission import graph_switch
 from gd2raft.daemon.admission.graph_switch import ELECTION_S, ERRORS, SPLIT_BRAIN, WAIT_S
 from gd2raft.gluster.rebalance.brick_readiness import AGAIN_S
 from gd2raft.tasks import loop_time
-from tests.store.simworld import SimLoop
 
 pytestmark = pytest.mark.fast
 

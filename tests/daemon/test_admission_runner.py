@@ -8,10 +8,10 @@ from unittest.mock import AsyncMock, call
 
 import msgspec
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 
 import gd2raft.daemon
+from bench.simulation.memberships import KnownPool
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved

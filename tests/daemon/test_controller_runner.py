@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from running_controllers import settle
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft import tasks
 from gd2raft.core.changes import Changes, tell
 from gd2raft.core.kv import Event

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from memberships import KnownPool
+from bench.simulation.memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 

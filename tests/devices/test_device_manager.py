@@ -8,11 +8,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from msgspec.structs import replace
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.commands.step_kinds import MakeStorage, MeasureDevice
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 from devices_kit import device
-from memberships import KnownPool
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
 from shapes_kit import report, report_offline
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.commands.step_kinds import DropDevice, FindDevice, MakeStorage, SetUpDevice
 from gd2raft.core.storage import devices
 from gd2raft.devices import lvm_report, lvm_watch, wrong_disks

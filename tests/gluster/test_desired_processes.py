@@ -8,10 +8,10 @@ from unittest.mock import Mock
 
 import msgspec
 import pytest
-from memberships import KnownPool
 from pool_kit import Pool, peer_id
 from searches import LONG
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.plan import delete, make_commit
 from gd2raft.gluster.desired_processes import DesiredProcesses

@@ -8,10 +8,10 @@ from typing import Any
 
 import msgspec
 import pytest
-from memberships import KnownPool
 from pool_kit import peer_record
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Versioned
 from gd2raft.core.plan import Change, make_commit

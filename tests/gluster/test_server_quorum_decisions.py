@@ -10,13 +10,13 @@ import msgspec
 import pytest
 from pool_kit import Pool, peer_id
 
+from bench.simulation.store.simworld import SimLoop
 from gd2raft import timeouts
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.pool.server_quorum import GRACE_S, RATIO, RECONNECT_S, TYPE
 from gd2raft.gluster.server_quorum import ELECTION_S, HELD_MAX, PINGS_PER_S, ServerQuorum
 from gd2raft.tasks import loop_time
-from tests.store.simworld import SimLoop
 
 pytestmark = pytest.mark.fast
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from memberships import KnownPool
+
+from bench.simulation.memberships import KnownPool
 
 sys.path.append(str(Path(__file__).parents[1] / "commands"))  # for the in-memory pool
 from pool_kit import Pool

@@ -164,6 +164,12 @@ def test_no_modules_import_each_other():
     assert "gd2raft.core.records" in import_cycle(graph)
 
 
+def test_the_benchmarks_import_nothing_from_the_tests():
+    graph = grimp.build_graph("bench", include_external_packages=True, cache_dir=None)
+    assert "gd2raft" in graph.modules
+    assert graph.modules.isdisjoint({"tests", "kit", "pytest"})
+
+
 def undeclared_imports(graph: grimp.ImportGraph) -> set[str]:
     found = set()
     for feature in graph.find_children("gd2raft.features"):

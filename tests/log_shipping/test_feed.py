@@ -5,8 +5,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from memberships import KnownPool
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions

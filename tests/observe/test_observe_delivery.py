@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring.events import webhooks

@@ -3,10 +3,10 @@
 import asyncio
 
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import events
 from gd2raft.core.monitoring import conditions
 from gd2raft.observe.events.notebook import Notebook

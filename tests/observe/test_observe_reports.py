@@ -3,11 +3,11 @@
 import asyncio
 
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from structlog.testing import capture_logs
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import events, kv, model
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.monitoring.events import webhooks

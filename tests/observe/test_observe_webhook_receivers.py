@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from memberships import KnownPool
+from bench.simulation.memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 

@@ -16,8 +16,8 @@ from contextvars import ContextVar, copy_context
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from bench.simulation.store.simworld import SimLoop
 from gd2raft.rpc import tcp_probes
-from tests.store.simworld import SimLoop
 
 HOST: ContextVar[str] = ContextVar("HOST", default="192.0.2.200")
 """The address of the machine on which the current task runs."""

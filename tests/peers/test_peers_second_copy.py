@@ -11,6 +11,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from waiting import until
 
+from bench.simulation.store.memory_disk import Inode, MemoryDisk
 from gd2raft.core import model
 from gd2raft.peers.history import second_copy
 from gd2raft.peers.history.elapsed import Moment
@@ -23,7 +24,6 @@ from gd2raft.store.raft.mirror import PROMISE_S
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.storage import WAL, load
-from tests.store.memory_disk import Inode, MemoryDisk
 
 pytestmark = pytest.mark.fast
 

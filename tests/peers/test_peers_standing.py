@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
-from memberships import KnownPool
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.peers.identity import new_identity

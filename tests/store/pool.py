@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 from pathlib import Path
 
+from bench.simulation.store.simworld import forwarded
 from gd2raft.core.kv import Commit, Result
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.disk import RealDisk
@@ -15,15 +16,6 @@ FAST = Settings(heartbeat_s=0.1, election_min_s=0.6, election_max_s=1.2, leader_
 """Timeouts shorter than the daemon's, but long enough to survive disk stalls caused by other tests.
 """
 POOL = "pool-1"
-
-
-async def forwarded(store: RaftStore, data: bytes, timeout_s: float) -> bytes:
-    """Return the leader's response to forwarded operations."""
-    answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-    store.take_forward(
-        data, timeout_s, lambda reply: None if answer.done() else answer.set_result(reply)
-    )
-    return await answer
 
 
 class Pool:

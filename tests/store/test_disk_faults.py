@@ -6,10 +6,10 @@ from collections.abc import Awaitable, Callable
 import pytest
 from searches import LONG
 
+from bench.simulation.store import sim, simdisks
+from bench.simulation.store.simdisks import REPLACED_S, DiskSim
 from gd2raft.core.kv import Commit, Put
 from gd2raft.store.raft.raft_store import RaftStore
-from tests.store import sim, simdisks
-from tests.store.simdisks import REPLACED_S, DiskSim
 
 CHANGE = Commit(put=(Put("key", b"value"),))
 

@@ -9,6 +9,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import events, model
 from gd2raft.core.kv import ABSENT, COMMIT_ITEMS_MAX, Commit, Expect, Put
 from gd2raft.core.monitoring.events import webhooks
@@ -22,7 +23,6 @@ from gd2raft.store.etcd.messages import TxnAnswer
 from gd2raft.store.etcd.mirror import Mirror
 from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
 from gd2raft.store.interface import StoreError
-from tests.memberships import KnownPool
 from tests.store.etcd_kit import T, awaited, new_pool, one, opened
 from tests.store.etcd_servers import EtcdServers, etcd_servers, random_places
 from tests.waiting import until

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from bench.common.linearizability import Recorder, check
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
 from gd2raft.store.interface import OutcomeUnknown, StoreError
 from tests.store.etcd_servers import EtcdServers, LossyProxy, etcd_servers
-from tests.store.linearizability import Recorder, check
 
 pytestmark = pytest.mark.system
 

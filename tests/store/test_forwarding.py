@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.simulation.store.simworld import forwarded
 from gd2raft.core.kv import Commit, Operation, Put, Result
 from gd2raft.store.interface import NoLeader, OutcomeUnknown
 from gd2raft.store.raft import batch, forwarding
@@ -12,7 +13,7 @@ from gd2raft.store.raft.client import ProposalAnswer, Request
 from gd2raft.store.raft.forwarding import LeaderClock
 from gd2raft.store.raft.proposer import Waiting
 from gd2raft.store.raft.raft_store import RaftStore
-from tests.store.pool import Pool, forwarded
+from tests.store.pool import Pool
 
 OPERATION = batch.encode_operation(Operation("s", 1, 0, Commit()))
 

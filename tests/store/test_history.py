@@ -6,6 +6,8 @@ import random
 import msgspec
 import pytest
 
+from bench.simulation.store.memory_disk import Inode, MemoryDisk
+from bench.simulation.store.simrestores import synced_files
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Put
 from gd2raft.store.raft import adoption, history, snapshot
@@ -14,8 +16,6 @@ from gd2raft.store.raft.log import Config
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.timelines import Timeline
-from tests.store.memory_disk import Inode, MemoryDisk
-from tests.store.simrestores import synced_files
 
 pytestmark = pytest.mark.fast
 

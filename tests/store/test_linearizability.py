@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from tests.store.linearizability import (
+from bench.common.linearizability import (
     NotLinearizable,
     Operation,
     Recorder,

@@ -7,11 +7,11 @@ from collections.abc import Awaitable, Callable
 import pytest
 from waiting import until
 
+from bench.simulation.store.memory_disk import MemoryDisk
 from gd2raft.store.raft import storage as module
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
 from gd2raft.store.raft.storage import WAL, Storage, load
-from tests.store.memory_disk import MemoryDisk
 
 pytestmark = pytest.mark.fast
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from bench.simulation.store import planted
 from gd2raft.store.raft import messages as m
 from gd2raft.store.raft.errors import BadMessage
 from gd2raft.store.raft.instructions import Conflict
@@ -24,7 +25,6 @@ from gd2raft.store.raft.log import (
 )
 from gd2raft.store.raft.raft_core import BUSY_COMMITS, RaftCore
 from gd2raft.store.raft.settings import Settings
-from tests.store import planted
 
 pytestmark = pytest.mark.fast
 

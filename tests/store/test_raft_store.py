@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from bench.simulation.store.simworld import forwarded
 from gd2raft.core.kv import Commit, Operation, Put
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft import batch
@@ -20,7 +21,7 @@ from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import NOOP, OPERATIONS, Entry, HardState, command
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.raft.settings import Settings
-from tests.store.pool import FAST, POOL, Pool, forwarded
+from tests.store.pool import FAST, POOL, Pool
 from tests.waiting import until
 
 T = 20.0

@@ -1,6 +1,6 @@
 """Simulations of whole pools with a fixed set of seeds.
 
-`python -m tests.store.sim SEED PEERS` replays one with a trace.
+`python -m bench.simulation.store.sim SEED PEERS` replays one with a trace.
 """
 
 import os
@@ -9,13 +9,13 @@ from collections import Counter
 import pytest
 from searches import LONG, long_only
 
+from bench.simulation.store import planted, sim, simrestores, simtransactions
 from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.store.raft import history, timelines
 from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
-from tests.store import planted, sim, simrestores, simtransactions
 from tests.store.found_bugs import FOUND
 
 REPLAYED_S = 12.0 if LONG else 4.0
@@ -229,7 +229,7 @@ def test_a_seed_with_transactions_that_once_failed_does_not_fail_again(seed: int
 
 @long_only
 def test_new_seeds_keep_all_invariants() -> None:
-    """A failure prints the seed, and `python -m tests.store.sim SEED PEERS` replays it."""
+    """A failure prints the seed, and `python -m bench.simulation.store.sim SEED PEERS` replays it."""
     first = int.from_bytes(os.urandom(4), "big")
     for seed in range(first, first + 6):
         sim.run(seed, peers=sim.peers_of(seed))

@@ -5,10 +5,10 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from bench.simulation.store import sim
+from bench.simulation.store.simworld import SETTINGS
 from gd2raft.core.kv import Commit, Put
 from gd2raft.store.raft.raft_store import RaftStore
-from tests.store import sim
-from tests.store.simworld import SETTINGS
 
 STALL_S = 3 * SETTINGS.election_max_s
 CHANGE = Commit(put=(Put("key", b"value"),))

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from running_controllers import settle
 
+from bench.simulation.store.memory_disk import MemoryDisk
 from gd2raft.core.kv import KeyValueState
 from gd2raft.store.raft import snapshot, storage, wal
 from gd2raft.store.raft.disk import DiskFull, RealAppendFile, RealDisk
@@ -17,7 +18,6 @@ from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import OPERATIONS, Config, Entry, HardState, Log, command
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Storage, load
 from gd2raft.store.raft.timelines import Timeline
-from tests.store.memory_disk import MemoryDisk
 
 pytestmark = pytest.mark.fast
 CONFIG, IDENTITY, NONCE = Config(0, ("peer",)), wal.Identity("pool", "peer"), b"12345678"

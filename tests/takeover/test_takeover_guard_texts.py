@@ -5,10 +5,10 @@ import contextlib
 from pathlib import Path
 
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover

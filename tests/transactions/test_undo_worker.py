@@ -7,10 +7,10 @@ from typing import Any
 
 import msgspec
 import pytest
-from memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event, Put
 from gd2raft.core.plan import Arguments, Change, Plan, StepKind

@@ -15,9 +15,9 @@ from unittest.mock import Mock
 
 import msgspec
 import pytest
-from memberships import KnownPool
 from volfiles import differences, parsed
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.core import model
 from gd2raft.core.storage import devices

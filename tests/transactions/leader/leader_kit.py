@@ -10,10 +10,10 @@ from collections.abc import Callable, Coroutine
 from functools import wraps
 from typing import Any
 
-from memberships import KnownPool
 from memory_store import MemoryStore
 from pool_kit import TABLE, Pool, World, peer_id
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result
 from gd2raft.core.plan import Arguments, Command, Ids, Plan, Request, Route, Step, StepKind, View

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from bench.simulation.memberships import KnownPool
 from leader_kit import CREATE, EnginePool, scenario
-from memberships import KnownPool
 from msgspec.structs import replace
 from pool_kit import peer_id
 from structlog.testing import capture_logs

@@ -14,6 +14,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from bench.simulation.store.sim import Sim
+from bench.simulation.store.simworld import POOL, Peer
 from gd2raft.core import model
 from gd2raft.core.pool.liveness import Liveness
 from gd2raft.daemon.history_rpc import HistoryRpc
@@ -28,8 +30,6 @@ from gd2raft.rpc.errors import RpcClosed, RpcRefusal
 from gd2raft.rpc.link import CLEAR
 from gd2raft.rpc.service import Method
 from gd2raft.store.raft.raft_store import RaftStore
-from tests.store.sim import Sim
-from tests.store.simworld import POOL, Peer
 
 FOUNDER = "a"
 FOLLOW_EVERY_S = 0.1

@@ -2,7 +2,7 @@
 
 The faults come one at a time, with the daemon's own timeouts. Besides the checks of sim.py, a
 majority with working disks must commit a write during each fault.
-`python -m tests.store.simdisks SEED` replays a run with a trace.
+`python -m bench.simulation.store.simdisks SEED` replays a run with a trace.
 """
 
 import asyncio
@@ -10,9 +10,9 @@ import math
 import sys
 from collections.abc import Sequence
 
+from bench.simulation.store import sim
+from bench.simulation.store.simworld import Peer
 from gd2raft.store.raft.settings import Settings
-from tests.store import sim
-from tests.store.simworld import Peer
 
 FAULTS_PER_RUN = 3
 FLUSHES_S = (1.0, 2.0, 5.0)

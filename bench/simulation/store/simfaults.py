@@ -8,13 +8,13 @@ import contextlib
 import random
 from collections.abc import Iterable
 
+from bench.simulation.store.memory_disk import Inode, MemoryDisk
+from bench.simulation.store.simworld import Peer, World
 from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.storage import load
 from gd2raft.store.raft.wal import encode_seal
-from tests.store.memory_disk import Inode, MemoryDisk
-from tests.store.simworld import Peer, World
 
 
 class Faults(World):

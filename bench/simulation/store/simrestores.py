@@ -9,7 +9,7 @@ so this variant checks other promises than sim.py:
 * In a pool of two, a change that is acknowledged while the mirror waits is on both disks.
 * A learner that claims to have every acknowledged change has them.
 
-`python -m tests.store.simrestores SEED [PEERS]` replays a run with a trace.
+`python -m bench.simulation.store.simrestores SEED [PEERS]` replays a run with a trace.
 """
 
 import asyncio
@@ -24,6 +24,10 @@ from pathlib import Path
 import msgspec
 import structlog
 
+from bench.simulation.store.memory_disk import Inode, MemoryDisk
+from bench.simulation.store.sim import Sim, live
+from bench.simulation.store.simdaemon import SimDaemon
+from bench.simulation.store.simworld import POOL, SETTINGS, Peer, World
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
@@ -36,10 +40,6 @@ from gd2raft.store.raft.mirror import Partner
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import load
-from tests.store.memory_disk import Inode, MemoryDisk
-from tests.store.sim import Sim, live
-from tests.store.simdaemon import SimDaemon
-from tests.store.simworld import POOL, SETTINGS, Peer, World
 
 CHANGE = "change/"
 SETTLE_S = 60.0

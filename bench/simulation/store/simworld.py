@@ -7,6 +7,8 @@ from typing import Any, cast
 
 import msgspec
 
+from bench.common.linearizability import Recorder
+from bench.simulation.store.memory_disk import MemoryDisk
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.clock import LoopClock
@@ -15,9 +17,6 @@ from gd2raft.store.raft.log import OPERATIONS, Entry
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.settings import Settings
-from tests.store.linearizability import Recorder
-from tests.store.memory_disk import MemoryDisk
-from tests.store.pool import forwarded
 
 POOL = "sim"
 ROUNDS_MAX = 60_000
@@ -44,6 +43,15 @@ def impatient(seed: int) -> bool:
     That applies to three in eight of the seeds with five peers.
     """
     return seed % 16 in (2, 6, 14)
+
+
+async def forwarded(store: RaftStore, data: bytes, timeout_s: float) -> bytes:
+    """Return the leader's response to forwarded operations."""
+    answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+    store.take_forward(
+        data, timeout_s, lambda reply: None if answer.done() else answer.set_result(reply)
+    )
+    return await answer
 
 
 class _Selector:

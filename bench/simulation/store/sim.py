@@ -6,7 +6,7 @@ partitioned. Disks fill up, fail and corrupt data. Clocks jump, processes freeze
 logs are compacted.
 
 The simulator then clears all faults and checks the logs, the states and the linearizability of the
-clients' history. A violation raises AssertionError. `python -m tests.store.sim SEED` replays the
+clients' history. A violation raises AssertionError. `python -m bench.simulation.store.sim SEED` replays the
 run with a trace.
 """
 
@@ -16,6 +16,9 @@ import sys
 from collections.abc import Coroutine, Sequence
 from typing import Any
 
+from bench.common.linearizability import check
+from bench.simulation.store.simfaults import Faults
+from bench.simulation.store.simworld import POOL, Peer, Write
 from gd2raft.core.kv import ABSENT, Commit, Expect, KeyValueState, Put
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft import batch
@@ -25,9 +28,6 @@ from gd2raft.store.raft.errors import StorageError
 from gd2raft.store.raft.log import OPERATIONS, Entry
 from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.store.raft.wal import pack, unpack
-from tests.store.linearizability import check
-from tests.store.simfaults import Faults
-from tests.store.simworld import POOL, Peer, Write
 
 
 class Sim(Faults):

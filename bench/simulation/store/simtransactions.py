@@ -6,7 +6,7 @@ step survives a crash, as a directory does.
 
 At the end every transaction must have finished, with no lock held and nothing left over. Every peer
 must have exactly the objects that the state lists, so no transaction is half done. `python -m
-tests.store.simtransactions SEED` replays a run with a trace.
+bench.simulation.store.simtransactions SEED` replays a run with a trace.
 
 The engine gets its clock and its ids from modules. The simulation replaces both.
 """
@@ -20,6 +20,9 @@ from collections.abc import Iterator, Sequence
 from types import SimpleNamespace
 from typing import Any
 
+from bench.simulation.memberships import KnownPool
+from bench.simulation.store import sim
+from bench.simulation.store.simworld import Peer
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.plan import (
@@ -48,9 +51,6 @@ from gd2raft.store.raft.raft_store import RaftStore
 from gd2raft.transaction import driver, initiator, leader, step_runner, undo_worker
 from gd2raft.transaction.messages import CommandCall, Done, StepCall
 from gd2raft.transaction.step_locks import StepLocks
-from tests.memberships import KnownPool
-from tests.store import sim
-from tests.store.simworld import Peer
 
 THINGS = "things/"
 STEP_TIMEOUT_S = 3.0

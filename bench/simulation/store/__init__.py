@@ -1,0 +1,1 @@
+"""The real store on a virtual clock, network and disk, for `bench sim` and for tests/store."""
