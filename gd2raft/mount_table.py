@@ -32,6 +32,11 @@ def mounts() -> list[Mount]:
     return list(_parsed(TABLE.read_bytes()))
 
 
+def mounts_of(pid: int) -> list[Mount]:
+    """Return the mounts that another process sees. Raises OSError if it has exited."""
+    return list(_parsed(Path(f"/proc/{pid}/mountinfo").read_bytes()))
+
+
 @functools.lru_cache(maxsize=1)
 def _parsed(table: bytes) -> tuple[Mount, ...]:
     """Parse the table only when it has changed, because each brick's status needs it."""

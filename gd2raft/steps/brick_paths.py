@@ -9,7 +9,7 @@ import errno
 import os
 import shlex
 import stat
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -133,30 +133,54 @@ def overlapped(path: str, others: Iterable[str]) -> str | None:
     if not (others := list(others)):
         return None
     real, devices = os.path.realpath(path), {each.point: each.device for each in mounts()}
-    by_mount: dict[str, list[str]] = {}
+    by_mount: dict[Mounted, list[str]] = {}
     for other in others:
-        by_mount.setdefault(_mount_point(other, devices), []).append(other)
-    own = devices.get(_mount_point(real, devices))
-    if all(devices.get(point) == own for point in by_mount):
-        return _overlapped(path, others)
+        by_mount.setdefault(mounted_at(other, devices), []).append(other)
+    return search_disks(
+        by_mount,
+        mounted_at(real, devices),
+        lambda paths: _overlapped(path, paths),
+        lambda paths: next((other for other in paths if overlap(real, other)), None),
+    )
 
-    async def on_mount(point: str, paths: list[str]) -> str | None:
-        timeout_s = None if devices.get(point) == own else OTHER_DISK_S
+
+class Mounted(NamedTuple):
+    point: str
+    device: str | None
+
+
+def mounted_at(path: str, devices: Mapping[str, str]) -> Mounted:
+    """Return the mount that holds a path, by name. `devices` maps mount points to MAJOR:MINOR."""
+    while path and path not in devices:
+        path = path.rpartition("/")[0]
+    return Mounted(path or "/", devices.get(path or "/"))
+
+
+def search_disks[T](
+    by_mount: Mapping[Mounted, list[T]],
+    own: Mounted,
+    search: Callable[[list[T]], T | None],
+    search_by_name: Callable[[list[T]], T | None],
+) -> T | None:
+    """Return the first thing that `search` finds on any mount. Call this in a thread.
+
+    A new brick often replaces one whose disk hangs, so only the disk `own` is awaited without a
+    deadline. On another disk that does not respond, `search_by_name` decides.
+    """
+    if all(mount.device == own.device for mount in by_mount):
+        return search([each for some in by_mount.values() for each in some])
+
+    async def on_mount(mount: Mounted, some: list[T]) -> T | None:
+        timeout_s = None if mount.device == own.device else OTHER_DISK_S
         try:
-            return await DISKS.run(point, _overlapped, path, paths, timeout_s=timeout_s)
+            return await DISKS.run(mount.point, search, some, timeout_s=timeout_s)
         except TimeoutError:
-            return next((other for other in paths if overlap(real, other)), None)
+            return search_by_name(some)
 
-    async def on_all() -> list[str | None]:
+    async def on_all() -> list[T | None]:
         return await asyncio.gather(*(on_mount(*each) for each in by_mount.items()))
 
     return next(filter(None, asyncio.run(on_all())), None)
-
-
-def _mount_point(path: str, points: Container[str]) -> str:
-    while path and path not in points:
-        path = path.rpartition("/")[0]
-    return path or "/"
 
 
 def _overlapped(path: str, others: Iterable[str]) -> str | None:

@@ -23,11 +23,13 @@ from pathlib import Path
 
 import msgspec
 
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.paths import overlap
 from gd2raft.core.volumes.brick_layout import INDICES, STAMP
 from gd2raft.gluster.restored_bricks import stamp_file
 from gd2raft.steps import brick_paths
+from gd2raft.steps.brick_paths import Mounted
 from gd2raft.steps.step import RunningBrick, StepFailed, StepRefused
 
 ALONE_S = 8.0
@@ -91,17 +93,48 @@ def _may_overlap(view: model.View, peer_id: str, path: str) -> bool:
 
 def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
     """Raise StepFailed if a running glusterfsd serves the directory, or one above or below it."""
-    mine = brick_paths.names(path)
+    real, mine = os.path.realpath(path), brick_paths.names(path)
+
+    def search(processes: list[RunningBrick]) -> RunningBrick | None:
+        for each in processes:
+            # Resolve the path through the process's root, because it may have other mounts.
+            if brick_paths.meet(mine, brick_paths.names(f"/proc/{each.pid}/root{each.brick}")):
+                return each
+        return None
+
+    def search_by_name(processes: list[RunningBrick]) -> RunningBrick | None:
+        return next((each for each in processes if overlap(real, each.brick)), None)
+
+    own = brick_paths.mounted_at(real, _devices_of(mount_table.mounts()))
+    process = brick_paths.search_disks(_by_mount(running), own, search, search_by_name)
+    if process is not None:
+        raise StepRefused(
+            f"brick path {path} is in use: glusterfsd with pid {process.pid} serves "
+            f"{process.brick} ({process.volfile_id})",
+            hint="use another directory, or stop that volume first, even if it belongs to "
+            "another daemon or to glusterd. If no daemon manages the process any more, for "
+            f"example after a purge, run: kill {process.pid}",
+        )
+
+
+def _by_mount(running: Iterable[RunningBrick]) -> dict[Mounted, list[RunningBrick]]:
+    """Group the bricks by the mounts that their own processes see."""
+    tables: dict[str, dict[str, str]] = {}
+    found: dict[Mounted, list[RunningBrick]] = {}
     for process in running:
-        # Resolve the path through the process's root, because it may have a different mount table.
-        if brick_paths.meet(mine, brick_paths.names(f"/proc/{process.pid}/root{process.brick}")):
-            raise StepRefused(
-                f"brick path {path} is in use: glusterfsd with pid {process.pid} serves "
-                f"{process.brick} ({process.volfile_id})",
-                hint="use another directory, or stop that volume first, even if it belongs to "
-                "another daemon or to glusterd. If no daemon manages the process any more, for "
-                f"example after a purge, run: kill {process.pid}",
-            )
+        try:
+            namespace = os.readlink(f"/proc/{process.pid}/ns/mnt")
+            if namespace not in tables:
+                tables[namespace] = _devices_of(mount_table.mounts_of(process.pid))
+        except OSError:  # The process has exited.
+            continue
+        mount = brick_paths.mounted_at(process.brick, tables[namespace])
+        found.setdefault(mount, []).append(process)
+    return found
+
+
+def _devices_of(table: list[mount_table.Mount]) -> dict[str, str]:
+    return {each.point: each.device for each in table}
 
 
 def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:

@@ -96,6 +96,9 @@ def test_commands_health_and_self_heal_work_beside_a_hung_disk(
     keep_writing(pool, "v")
     with disk.hanging():
         until(lambda: reported(peer, "BRICK_HANGS") == {"v"}, "health reports the hang", every=1)
+        # A directory with files is compared with the directory of every running brick.
+        shell(peer, f"mkdir {peer.bricks}/used; touch {peer.bricks}/used/file")
+        peer.gd2_done("volume", "create", "used", peer.brick("used"), "force")
         pool[0].gd2_done("volume", "isolate-brick", "v", peer.brick("v"))
         threads_added_by_100_requests(peer)
         # Each watcher also blocks one thread at its next poll. A leak would grow in every round.

@@ -64,7 +64,7 @@ ONLY_LOOK = {
     ("brick_check.py", "_check_mark"),
     ("brick_emptied.py", "pieces.__next__"),
     ("brick_identity.py", "search.marked"),
-    ("brick_paths.py", "_overlapped"),
+    ("brick_paths.py", "search"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),
     ("storage_steps.py", "os.statvfs"),

@@ -4,6 +4,7 @@ import fcntl
 import os
 import shutil
 import subprocess
+import threading
 import time
 import uuid
 from collections.abc import Iterator
@@ -70,6 +71,29 @@ def test_a_directory_that_is_served_under_another_name_is_refused_too(place: Pla
     (place.bricks.parent / "link").symlink_to(place.bricks)
     served(place, place.bricks.parent / "link/b1")
     assert "is in use: glusterfsd" in str(place.refused(**FORCE))
+
+
+def test_a_running_brick_on_another_disk_that_hangs_is_compared_by_name(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    names, responds = brick_paths.names, threading.Event()
+
+    def hanging(path: str) -> object:
+        if path.endswith("/hung/brick"):
+            responds.wait()
+        return names(path)
+
+    devices = {"/": "8:1", f"{tmp_path}/hung": "8:2"}
+    monkeypatch.setattr(brick_use, "_devices_of", lambda _: devices)
+    monkeypatch.setattr(brick_paths, "names", hanging)
+    monkeypatch.setattr(brick_paths, "OTHER_DISK_S", 0.05)
+    running = [RunningBrick(os.getpid(), f"{tmp_path}/hung/brick", "w")]
+    try:
+        brick_use.check_unserved(f"{tmp_path}/other", running)
+        with pytest.raises(StepFailed, match="is in use"):
+            brick_use.check_unserved(str(tmp_path), running)
+    finally:
+        responds.set()
 
 
 def test_an_empty_unmarked_directory_needs_no_process_scan(
