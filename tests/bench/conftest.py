@@ -1,9 +1,15 @@
-"""Fixtures for the tests of benchmarks."""
+"""The tier and the fixtures of the tests of benchmarks."""
 
 import pytest
 from kit.forked import BY_DEFAULT, Command, Forked
 
 from bench.rig import ours
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Keep the benchmarks out of the system tier, which is for the product."""
+    if item.get_closest_marker("real") or item.get_closest_marker("system"):
+        item.add_marker("long")
 
 
 @pytest.fixture
