@@ -52,11 +52,8 @@ class Hit(NamedTuple):
 
 
 def flip(hit: Hit) -> None:
-    with hit.file.open("r+b") as file:
-        file.seek(offset := hit.some_offset())
-        changed = bytes(byte ^ hit.draw.randrange(1, 256) for byte in file.read(4))
-        file.seek(offset)
-        file.write(changed)
+    masks = (hit.draw.randrange(1, 256) for _ in range(4))
+    edits.flip(hit.file, hit.some_offset(), masks)
 
 
 def truncate(hit: Hit) -> None:
@@ -187,33 +184,32 @@ def _move(hit: Hit, new: str, *, with_handle: bool) -> None:
 
 def _accuse(hit: Hit, accused: list[Brick], counters: tuple[int, int, int]) -> None:
     for brick in accused:
-        name = f"trusted.afr.{hit.truth.volume}-client-{brick.number}"
-        edits.set_xattr(hit.file, name, struct.pack(">III", *counters))
+        edits.accuse(hit.file, hit.truth.volume, brick, counters)
 
 
 def forge_mark(hit: Hit) -> None:
-    of_contents = (0, 0, 1) if hit.sound.is_directory else (1, 0, 0)
+    of_contents = edits.ENTRIES if hit.sound.is_directory else edits.DATA
     accused = hit.draw.sample(hit.others, hit.draw.randint(1, len(hit.others)))
-    _accuse(hit, accused, hit.draw.choice((of_contents, of_contents, (0, 1, 0))))
+    _accuse(hit, accused, hit.draw.choice((of_contents, of_contents, edits.METADATA)))
 
 
 def forge_listed_mark(hit: Hit) -> None:
     forge_mark(hit)
-    (hit.brick / f".glusterfs/indices/xattrop/{hit.sound.gfid}").touch()
+    edits.list_for_heal(hit.brick, hit.sound.gfid)
 
 
 def split_brain(hit: Hit) -> None:
-    _accuse(hit, hit.others, (1, 0, 0))
-    (hit.brick / f".glusterfs/indices/xattrop/{hit.sound.gfid}").touch()
+    _accuse(hit, hit.others, edits.DATA)
+    edits.list_for_heal(hit.brick, hit.sound.gfid)
     if not hit.brick.arbiter and hit.brick.number % 2 == hit.draw.randrange(2):
         flip(hit._replace(draw=random.Random(hit.draw.random() + hit.brick.number)))
 
 
 def mark_dirty(hit: Hit) -> None:
     if hit.truth.layout.data_bricks:
-        edits.set_xattr(hit.file, "trusted.ec.dirty", struct.pack(">QQ", 1, 1))
+        edits.mark_dirty_fragment(hit.file)
     else:
-        edits.set_xattr(hit.file, "trusted.afr.dirty", struct.pack(">III", 1, 0, 0))
+        edits.mark_dirty_replica(hit.file)
 
 
 def change_version(hit: Hit) -> None:
@@ -223,7 +219,7 @@ def change_version(hit: Hit) -> None:
 
 
 def mark_bad(hit: Hit) -> None:
-    edits.set_xattr(hit.file, bricks.BAD_FILE, b"1\0")
+    edits.mark_bad(hit.file)
 
 
 def rot(hit: Hit) -> None:
@@ -271,8 +267,8 @@ def _link_file(hit: Hit, gfid: bytes) -> Node:
     """Return a link file that points to the other one of two sets."""
     layout = hit.truth.layout
     other = 1 - hit.brick.number // layout.width
-    target = f"{hit.truth.volume}-{'replicate' if layout.redundant else 'client'}-{other}\0"
-    return Node(stat.S_IFREG | stat.S_ISVTX, xattrs={GFID: gfid, LINK_TO: target.encode()})
+    target = f"{hit.truth.volume}-{'replicate' if layout.redundant else 'client'}-{other}"
+    return edits.link_file(gfid, target)
 
 
 def stale_link_file(hit: Hit) -> None:

@@ -1,18 +1,65 @@
-"""Changes one brick behind GlusterFS's back."""
+"""Changes one brick behind GlusterFS's back. `bench repair` and the tests plant damage with these."""
 
 import contextlib
 import os
 import stat
+import struct
 import uuid
+from collections.abc import Iterable
 from pathlib import Path
 
-from bench.repair.bricks import GFID, Brick, Node, parent_of, read_node
+from bench.repair.bricks import BAD_FILE, GFID, LINK_TO, Brick, Node, parent_of, read_node
+
+AFR_DIRTY, EC_DIRTY = "trusted.afr.dirty", "trusted.ec.dirty"
+DATA, METADATA, ENTRIES = (1, 0, 0), (0, 1, 0), (0, 0, 1)
+"""The counters with which a replica records one change of that kind."""
 
 
 def gfid_of(file: Path) -> str:
+    return str(uuid.UUID(bytes=os.getxattr(file, GFID, follow_symlinks=False)))
+
+
+def _gfid_if_any(file: Path) -> str:
+    """Return "" if earlier damage has removed the file or its gfid."""
     with contextlib.suppress(OSError):
-        return str(uuid.UUID(bytes=os.getxattr(file, GFID, follow_symlinks=False)))
+        return gfid_of(file)
     return ""
+
+
+def flip(file: Path, offset: int, masks: Iterable[int] = (0x5A,) * 4) -> None:
+    """Change up to four bytes without changing the size."""
+    with file.open("r+b") as opened:
+        opened.seek(offset)
+        changed = bytes(byte ^ mask for byte, mask in zip(opened.read(4), masks, strict=False))
+        opened.seek(offset)
+        opened.write(changed)
+
+
+def accuse(file: Path, volume: str, brick: Brick, counters: tuple[int, int, int] = DATA) -> None:
+    """Mark a replica as if it had taken a change that `brick` has missed."""
+    set_xattr(file, f"trusted.afr.{volume}-client-{brick.number}", struct.pack(">III", *counters))
+
+
+def mark_dirty_replica(file: Path) -> None:
+    set_xattr(file, AFR_DIRTY, struct.pack(">III", *DATA))
+
+
+def mark_dirty_fragment(file: Path, count: int = 1) -> None:
+    set_xattr(file, EC_DIRTY, struct.pack(">QQ", count, count))
+
+
+def mark_bad(file: Path) -> None:
+    """Mark a copy as the scrubber does."""
+    set_xattr(file, BAD_FILE, b"1\0")
+
+
+def list_for_heal(brick: Brick, gfid: str) -> None:
+    (brick / f".glusterfs/indices/xattrop/{gfid}").touch()
+
+
+def link_file(gfid: bytes, target: str) -> Node:
+    """Return a link file of the distribute layer that points to the xlator `target`."""
+    return Node(stat.S_IFREG | stat.S_ISVTX, xattrs={GFID: gfid, LINK_TO: f"{target}\0".encode()})
 
 
 def set_xattr(file: Path, name: str, value: bytes) -> None:
@@ -36,20 +83,20 @@ def subtree(brick: Brick, place: str) -> list[str]:
 
 
 def link_handle(brick: Brick, place: str) -> None:
-    if not (gfid := gfid_of(brick / place)):
+    if not (gfid := _gfid_if_any(brick / place)):
         return
     handle = brick.handle(gfid)
     handle.parent.mkdir(parents=True, exist_ok=True)
     handle.unlink(missing_ok=True)
     if is_directory(brick / place):
-        parent = gfid_of(brick / parent_of(place))
+        parent = _gfid_if_any(brick / parent_of(place))
         handle.symlink_to(f"../../{parent[:2]}/{parent[2:4]}/{parent}/{os.path.basename(place)}")
     else:
         os.link(brick / place, handle, follow_symlinks=False)
 
 
 def unlink_handle(brick: Brick, place: str) -> None:
-    if gfid := gfid_of(brick / place):
+    if gfid := _gfid_if_any(brick / place):
         brick.handle(gfid).unlink(missing_ok=True)
 
 

@@ -3,7 +3,6 @@
 import os
 import random
 import re
-import struct
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +13,8 @@ from kit import damage
 from kit.checks import LAYOUTS, listed, make, run, settle, through_fresh_mount
 from kit.damage import Vandal
 from kit.pool import Pool
+
+from bench.repair import edits
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -103,16 +104,16 @@ def test_fragments_are_rebuilt_only_from_verified_data(pool: Pool) -> None:
     damaged(bricks, "proven", {0: 40960}, flipped=2)
     damaged(bricks, "long", {0: 60000})
     damaged(bricks, "lost/file", {}, flipped=2)
-    vandal.remove(bricks[0], "lost")
+    edits.remove(bricks[0], "lost")
     # A heal of the directory would create the file again.
     (bricks[3] / "open").chmod(0o777)
     damaged(bricks, "open/file", {}, flipped=2)
-    vandal.remove(bricks[0], "open/file")
+    edits.remove(bricks[0], "open/file")
     # A pass of the self-heal daemon would rebuild this one, as after a power cut during a write.
     damaged(bricks, "listed", {0: 0, 1: 0}, flipped=2)
     for brick in bricks:
-        os.setxattr(brick / "listed", "trusted.ec.dirty", struct.pack(">QQ", 1, 1))
-        (brick / f".glusterfs/indices/xattrop/{damage.gfid_of(brick / 'listed')}").touch()
+        edits.mark_dirty_fragment(brick / "listed")
+        edits.list_for_heal(brick, damage.gfid_of(brick / "listed"))
     before = [damage.contents_of(brick.root) for brick in bricks]
 
     plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
@@ -147,7 +148,7 @@ def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(poo
     damaged(bricks, "zeroed", {0: 200_000, 1: 200_000})
     damaged(bricks, "short", {0: 1000})
     damaged(bricks, "lost/file", {}, flipped=1)
-    vandal.remove(bricks[0], "lost")
+    edits.remove(bricks[0], "lost")
 
     plans = {p["path"]: p["plan"] for p in run(pool, "check", volume, "--deep")["problems"]}
     assert f"1000 on {bricks[0].name}, 200000 on {bricks[1].name}" in plans["/short"]

@@ -17,6 +17,8 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+from bench.repair import edits
+
 pytestmark = pytest.mark.real
 
 CHANGING = ("Change", "Mark", "look_up")
@@ -67,7 +69,7 @@ class Scene:
 
     def damage(self) -> None:
         damage.flip(self.victim / "contents", MIB - 4)
-        self.vandal.remove(self.victim, "missing")
+        edits.remove(self.victim, "missing")
         name = f"foreign{len(self.original)}"  # The repair adopts it.
         (self.victim / name).write_bytes(b"foreign")
         self.foreign, self.original[name] = f"/{name}", (0o100644, b"foreign")

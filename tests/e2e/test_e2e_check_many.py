@@ -12,6 +12,7 @@ from kit.crashes import automatic_result, crash
 from kit.waiting import until
 
 from bench.common import brick_files
+from bench.repair import edits
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -38,7 +39,7 @@ def test_one_command_repairs_more_problems_than_a_check_lists_while_a_client_wri
     for name in names[::3]:
         (victim / name).chmod(0o400)
     for name in names[1::3]:
-        vandal.remove(victim, name)
+        edits.remove(victim, name)
     for name in names[2::3]:
         damage.flip(victim / name, 100)
 

@@ -16,6 +16,8 @@ from kit.pool import MakePool, Pool
 from kit.waiting import until
 from releases import RELEASES
 
+from bench.repair import edits
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 
@@ -197,7 +199,7 @@ def test_a_dead_brick_can_be_replaced_but_its_successor_does_not_count_yet(pool:
 def test_the_gluster_command_is_refused_too_and_only_gd2_can_accept_the_loss(pool: Pool) -> None:
     vandal, original = filled(pool, "replica2", "stock")
     a, b = vandal.sets[0]
-    vandal.remove(b, "f0")
+    edits.remove(b, "f0")
     run(pool, "check", "stock")
 
     ran = pool[0].gluster("volume", *replace("stock", a).split())

@@ -14,6 +14,8 @@ from kit.kept import described, items, restore
 from kit.pool import Pool
 from kit.waiting import until
 
+from bench.repair import edits
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 DATA = random.Random(1).randbytes(3 * SHARD_BYTES + 5)
@@ -172,7 +174,7 @@ def test_the_ranges_of_a_shard_are_laid_over_the_current_file(pool: Pool) -> Non
 
     kept.set_aside(bricks, f"/.shard/{gfid}.1", owner="/disk.img", last=True)
     for brick in (brick for brick in bricks if (brick / "disk.img").exists()):
-        vandal.remove(brick, "/disk.img")
+        edits.remove(brick, "/disk.img")
     listing = peer.get("/v1/volumes/v/kept")["items"]
     (orphan,) = (each for each in listing if each["what"] == "1 shard")
     assert "first block" in " ".join(restore(peer, "v", orphan["id"], "--to", "/orphan")["notes"])
@@ -329,7 +331,7 @@ def test_a_restore_begins_again_after_its_daemon_has_died(pool: Pool) -> None:
     settle(vandal, mount)
     first, second = vandal.sets[0]
     kept.set_aside([second], "/large")
-    vandal.remove(first, "/large")
+    edits.remove(first, "/large")
     item = items(pool[0], "v")["/large"]["id"]
     pool[0].must("POST", "/v1/volumes/v/kept/restore", {"id": item})
     until(lambda: list(first.root.glob(".gd2-restore-*")), "the restore writes", every=0.005)

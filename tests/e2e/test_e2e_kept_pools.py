@@ -35,7 +35,7 @@ def test_health_names_the_commands_that_free_a_full_brick(make_pool: MakePool) -
                 file.write(os.urandom(size))
                 os.fsync(file.fileno())
         mount.detach()
-        brick = damage.Brick("", peer.machine.seen(disk) / "b", False)
+        brick = damage.Brick("", peer.machine.seen(disk) / "b", 0)
         for shard in (brick / ".shard").glob(f"{damage.gfid_of(brick / 'kept')}.*"):
             kept.set_aside([brick], f"/.shard/{shard.name}")
         kept.set_aside([brick], "/kept")

@@ -12,6 +12,7 @@ from kit.damage import MIB, Brick, Vandal
 from kit.pool import Pool
 from kit.waiting import until
 
+from bench.repair import edits
 from gd2raft.brick.marks import EC_VERSION
 from gd2raft.core.volumes.brick_layout import INDEX
 
@@ -26,7 +27,7 @@ def _restored(pool: Pool) -> Iterator[None]:
 
 def leave_dirty(brick: Brick, place: str) -> None:
     """Mark a copy as a client does that leaves within a second of its last write."""
-    os.setxattr(brick / place, "trusted.afr.dirty", (1).to_bytes(4) + bytes(8))
+    edits.mark_dirty_replica(brick / place)
     index = brick / ".glusterfs/indices/dirty"
     os.link(next(index.glob("dirty-*")), index / damage.gfid_of(brick / place))
 
@@ -72,7 +73,7 @@ def outvoted_dirty_file(pool: Pool, layout: str) -> tuple[bytes, list[Path]]:
     place = f"/.shard/{gfid}.2" if layout.startswith("sharded") else "/big"
     bricks = bricks_with(vandal, place)
     for number in range(12):
-        vandal.remove(bricks_with(vandal, f"/a{number}")[-1], f"/a{number}")
+        edits.remove(bricks_with(vandal, f"/a{number}")[-1], f"/a{number}")
     for brick in bricks:
         leave_dirty(brick, place)
     damage.flip(bricks[-1] / place, 3 * MIB + 5)  # Self-heal prefers the last of the newest copies.

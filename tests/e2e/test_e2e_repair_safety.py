@@ -18,6 +18,8 @@ from kit.damage import MIB, Brick, Vandal
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+from bench.repair import edits
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 LONG = pytest.mark.long
@@ -158,7 +160,7 @@ def test_a_repair_leaves_the_counts_of_quota_right(make_pool: MakePool) -> None:
     settle(vandal, mount)
     os.setxattr(bricks[0] / "r/f", "trusted.bit-rot.bad-file", b"1\0")
     for brick in bricks:
-        vandal.remove(brick, "emptied/f")
+        edits.remove(brick, "emptied/f")
     assert [problem[:2] for problem in listed(run(pool, "check", "v"))] == [
         ("bitrot", "/r/f"),
         ("quota", "/emptied"),
@@ -173,7 +175,7 @@ def test_a_choice_does_what_its_plan_shows_and_skips_what_has_changed(pool: Pool
     (bricks,), first = vandal.sets, vandal.sets[0][0]
     with (first / "docs/a").open("ab") as file:
         file.write(b"more")
-    vandal.remove(first, "docs/b")
+    edits.remove(first, "docs/b")
     for name in ("docs/c", "docs/d"):
         damage.flip(first / name, 10)
     (first / "docs/report").write_bytes(b"written to the brick")
@@ -326,7 +328,7 @@ def test_no_repair_cuts_an_image_short_or_takes_a_shard_from_it(pool: Pool) -> N
     ((first, second, arbiter),) = vandal.sets
     image, short = (f"/.shard/{damage.gfid_of(first / name)}" for name in ("image", "short"))
     damage.flip(second / f"{image}.1", 10)
-    vandal.remove(first, f"{image}.2")
+    edits.remove(first, f"{image}.2")
     for brick in (second, arbiter):
         os.setxattr(
             brick / "short", SIZE, (5 * MIB).to_bytes(8) + os.getxattr(brick / "short", SIZE)[8:]
@@ -358,7 +360,7 @@ def test_a_link_file_that_holds_the_only_data_becomes_the_file(pool: Pool) -> No
     os.truncate(real / last, 0)
     (real / last).chmod(stat.S_ISVTX)
     os.setxattr(real / last, "trusted.glusterfs.dht.linkto", b"v-client-%d\0" % bricks.index(link))
-    vandal.remove(holder, lost)
+    edits.remove(holder, lost)
     problems = {
         (kind, path, repairable) for kind, path, _, repairable in listed(run(pool, "repair", "v"))
     }

@@ -1,31 +1,24 @@
-"""Damages the bricks of a volume behind GlusterFS's back, and compares them without gd2raft."""
+"""Damages a volume in ways whose report is known, and compares its bricks without gd2raft.
 
+The changes to a brick are those of `bench repair`, in bench/repair/edits.py.
+"""
+
+import itertools
 import os
 import random
-import shutil
 import stat
-import struct
 import uuid
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from bench.repair import edits
+from bench.repair.bricks import GFID, Brick, Node
+from bench.repair.edits import flip, gfid_of
 from kit.pool import Pool
 
 MIB = 1 << 20
 SHARD_BYTES = 4 * MIB
-
-
-class Brick(NamedTuple):
-    name: str
-    root: Path
-    arbiter: bool
-
-    def __truediv__(self, path: str) -> Path:
-        return self.root / path.lstrip("/")
-
-    def handle(self, gfid: str) -> Path:
-        return self.root / ".glusterfs" / gfid[:2] / gfid[2:4] / gfid
 
 
 class Expected(NamedTuple):
@@ -39,26 +32,14 @@ class Expected(NamedTuple):
 
 def sets_of(pool: Pool, volume: str) -> list[list[Brick]]:
     info = pool[0].get(f"/v1/volumes/{volume}")
-    sets = [
-        [
-            Brick(f"{b['host']}:{b['path']}", Path(b["path"]), b["type"] == "Arbiter")
-            for b in s["bricks"]
-        ]
-        for s in info["subvols"]
-    ]
+    numbers = itertools.count()
+
+    def brick_of(shown: dict[str, str]) -> Brick:
+        name = f"{shown['host']}:{shown['path']}"
+        return Brick(name, Path(shown["path"]), next(numbers), shown["type"] == "Arbiter")
+
+    sets = [[brick_of(shown) for shown in subvol["bricks"]] for subvol in info["subvols"]]
     return [[brick] for each in sets for brick in each] if info["type"] == "Distribute" else sets
-
-
-def gfid_of(file: Path) -> str:
-    return str(uuid.UUID(bytes=os.getxattr(file, "trusted.gfid", follow_symlinks=False)))
-
-
-def flip(file: Path, offset: int) -> None:
-    with file.open("r+b") as opened:
-        opened.seek(offset)
-        changed = bytes(byte ^ 0x5A for byte in opened.read(4))
-        opened.seek(offset)
-        opened.write(changed)
 
 
 def contents_of(root: Path) -> dict[str, Any]:
@@ -183,15 +164,8 @@ class Vandal:
         named = [victim] if kind == "missing" else voters
         return Expected(kind, path, frozenset(brick.name for brick in named), good)
 
-    def remove(self, brick: Brick, path: str) -> None:
-        for directory, subdirectories, files in os.walk(brick / path):
-            for name in (*subdirectories, *files):
-                brick.handle(gfid_of(Path(directory, name))).unlink()
-        brick.handle(gfid_of(brick / path)).unlink()
-        shutil.rmtree(brick / path) if (brick / path).is_dir() else (brick / path).unlink()
-
     def missing(self, path: str = "/d/missing") -> Expected:
-        self.remove(victim := self._victim(path), path)
+        edits.remove(victim := self._victim(path), path)
         return self._outvoted("missing", path, victim)
 
     def lost_directory(self) -> Expected:
@@ -234,17 +208,18 @@ class Vandal:
 
     def orphaned_shard(self) -> Expected:
         path = f"/.shard/{uuid.UUID(int=self.random.getrandbits(128))}.1"
-        self._plant(bricks := self._set_of(self._shard(3)), path, 0o644)
+        self._plant(bricks := self._set_of(self._shard(3)), path, self._empty_file())
         return Expected("shard", path, frozenset(brick.name for brick in bricks))
 
-    def _plant(self, bricks: list[Brick], path: str, mode: int) -> None:
-        gfid = uuid.UUID(int=self.random.getrandbits(128))
+    def _new_gfid(self) -> bytes:
+        return self.random.getrandbits(128).to_bytes(16)
+
+    def _empty_file(self) -> Node:
+        return Node(stat.S_IFREG | 0o644, xattrs={GFID: self._new_gfid()})
+
+    def _plant(self, bricks: list[Brick], path: str, node: Node) -> None:
         for brick in bricks:
-            (brick / path).touch()
-            (brick / path).chmod(mode)
-            os.setxattr(brick / path, "trusted.gfid", gfid.bytes)
-            brick.handle(str(gfid)).parent.mkdir(parents=True, exist_ok=True)
-            os.link(brick / path, brick.handle(str(gfid)))
+            edits.put_back(brick, path, node)
 
     def bitrot(self) -> list[Expected]:
         file = (victim := self._victim("/d/bitrot")) / "/d/bitrot"
@@ -253,27 +228,25 @@ class Vandal:
             2,
         ):  # There, only signatures would tell who is right.
             flip(file, 100)
-        os.setxattr(file, "trusted.bit-rot.bad-file", b"1\0")
+        edits.mark_bad(file)
         return [
             Expected("bitrot", p, frozenset({victim.name})) for p in ("/d/bitrot", "/second_name")
         ]
 
     def only_copy_marked(self) -> Expected:
         victim = self._victim("/d/contents")
-        os.setxattr(victim / "/d/contents", "trusted.bit-rot.bad-file", b"1\0")
+        edits.mark_bad(victim / "/d/contents")
         return Expected("bitrot", "/d/contents", frozenset({victim.name}), victim.name)
 
     def split_brain(self) -> Expected:
         """Leave each copy as if it had taken a write that the others missed."""
         bricks, good = self._set_of("/d/split"), self._victim("/d/split")
-        everyone = [brick for each in self.sets for brick in each]
         for number, brick in enumerate(bricks):
             for other in (b for b in bricks if b != brick):
-                mark = f"trusted.afr.{self.volume}-client-{everyone.index(other)}"
-                os.setxattr(brick / "/d/split", mark, struct.pack(">III", 1, 0, 0))
+                edits.accuse(brick / "/d/split", self.volume, other)
             if brick != good and not brick.arbiter:
                 flip(brick / "/d/split", 100 * number)
-            (brick / f".glusterfs/indices/xattrop/{gfid_of(brick / '/d/split')}").touch()
+            edits.list_for_heal(brick, gfid_of(brick / "/d/split"))
         with_data = frozenset(brick.name for brick in bricks if not brick.arbiter)
         return Expected("split-brain", "/d/split", with_data, good.name)
 
@@ -293,16 +266,13 @@ class Vandal:
         bricks, victim = self._set_of("/d/orphan"), self._victim("/d/orphan")
         gfid = gfid_of(victim / "/d/orphan")
         for brick in bricks:
-            (brick / "/d/orphan").unlink() if brick == victim else self.remove(brick, "/d/orphan")
+            (brick / "/d/orphan").unlink() if brick == victim else edits.remove(brick, "/d/orphan")
         if self.fragments > 1:
-            os.setxattr(victim.handle(gfid), "trusted.ec.dirty", struct.pack(">QQ", 2, 2))
+            edits.mark_dirty_fragment(victim.handle(gfid), 2)
         elif self.copies > 1:
-            other = [b for each in self.sets for b in each].index(
-                next(brick for brick in bricks if brick != victim)
-            )
-            mark = f"trusted.afr.{self.volume}-client-{other}"
-            os.setxattr(victim.handle(gfid), mark, struct.pack(">III", 1, 0, 0))
-        (victim / f".glusterfs/indices/xattrop/{gfid}").touch()
+            other = next(brick for brick in bricks if brick != victim)
+            edits.accuse(victim.handle(gfid), self.volume, other)
+        edits.list_for_heal(victim, gfid)
         return Expected("orphan", f"<gfid:{gfid}>", frozenset({victim.name}))
 
     def foreign(self) -> Expected:
@@ -311,7 +281,7 @@ class Vandal:
 
     def lacking(self) -> Expected:
         for brick in (bricks := self.random.choice(self.sets)):
-            self.remove(brick, "/lacking")
+            edits.remove(brick, "/lacking")
         return Expected("directory", "/lacking", frozenset(brick.name for brick in bricks))
 
     def holed(self) -> Expected:
@@ -320,9 +290,8 @@ class Vandal:
         return Expected("layout", "/holed", frozenset(brick.name for brick in bricks))
 
     def stale_link(self) -> Expected:
-        self._plant(bricks := self.random.choice(self.sets), "/d/stale_link", stat.S_ISVTX)
-        for brick in bricks:
-            os.setxattr(brick / "/d/stale_link", "trusted.glusterfs.dht.linkto", b"elsewhere\0")
+        bricks = self.random.choice(self.sets)
+        self._plant(bricks, "/d/stale_link", edits.link_file(self._new_gfid(), "elsewhere"))
         lacking = next(each[0].name for each in self.sets if each != bricks)
         return Expected("lost", "/d/stale_link", frozenset(b.name for b in bricks), lacking)
 
@@ -334,11 +303,9 @@ class Vandal:
         bricks = next(b for b in (*self._sets_with(path), *self.sets) if b != holder)
         kind = "disperse" if self.fragments > 1 else "replicate" if self.copies > 1 else "client"
         for brick in (brick for brick in bricks if (brick / path).exists()):
-            self.remove(brick, path)
-        self._plant(bricks, path, stat.S_ISVTX)
-        target = f"{self.volume}-{kind}-{self.sets.index(holder)}\0".encode()
-        for brick in bricks:
-            os.setxattr(brick / path, "trusted.glusterfs.dht.linkto", target)
+            edits.remove(brick, path)
+        target = f"{self.volume}-{kind}-{self.sets.index(holder)}"
+        self._plant(bricks, path, edits.link_file(self._new_gfid(), target))
         return Expected("link-file", path, frozenset(brick.name for brick in bricks))
 
     def _sets_with(self, path: str) -> list[list[Brick]]:
