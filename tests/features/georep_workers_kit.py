@@ -6,6 +6,7 @@ mount: .gfid/GFID is a file or a directory, and .gfid/PARENT/NAME is a hard link
 
 import contextlib
 import errno
+import functools
 import os
 import random
 import stat
@@ -17,6 +18,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -283,6 +285,12 @@ class Sites:
         self.make(".", packed[8:44].decode(), entry, int.from_bytes(packed[45:49], "big"))
 
 
+@functools.cache
+def _compiled(source: bytes, path: str) -> types.CodeType:
+    """Compile each of gsyncd's modules only once, although every worker imports them again."""
+    return compile(source, path, "exec", dont_inherit=True)
+
+
 @contextlib.contextmanager
 def gsyncd(top: Path, syncdaemon: Path | None = None) -> Iterator[dict[str, Any]]:
     """Make gsyncd's modules importable, and yield its settings."""
@@ -299,6 +307,7 @@ def gsyncd(top: Path, syncdaemon: Path | None = None) -> Iterator[dict[str, Any]
         patch.dict(sys.modules, modules),
         patch.object(sys, "path", [str(syncdaemon or tools.syncdaemon()), *sys.path]),
         patch.object(sys, "argv", arguments),
+        patch.object(SourceFileLoader, "source_to_code", lambda _, *a, **k: _compiled(*a[:2])),
         patch.object(sys, "dont_write_bytecode", True),
     ):
         options = SimpleNamespace(local_path="brick", is_hottier=False, primary_dist_count=2)

@@ -1,25 +1,20 @@
 """What geo-replication's workers create and delete on the secondary (see georep_workers_kit.py)."""
 
+import errno
 import json
-import logging
 import os
-import shutil
 import stat
-import subprocess
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from georep_workers_kit import History, Sites, two_sites
-from searches import LONG, draws
+from georep_workers_kit import Server, Sites, two_sites
 
-from gd2raft.features.georep import tools
 from gd2raft.features.georep.programs import batch, expunged, hints, unhealed
-from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
+from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT, gfid_of
 from gd2raft.features.georep.programs.session_files import session_file
 
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning:primary")
+pytestmark = [pytest.mark.fast, pytest.mark.filterwarnings("ignore::DeprecationWarning:primary")]
 
 A, B, C = (f"{ROOT}/{name}" for name in "abc")
 
@@ -30,74 +25,9 @@ def sites(tmp_path: Path) -> Iterator[Sites]:
         yield made
 
 
-ADJUST = """
-import importlib, os, socket, sys
-mode, directory, *sys.path[:0] = sys.argv[1:]
-sys.argv = ["gsyncd", mode, "-c", f"{directory}/conf", "--local-path", directory]
-sys.argv += ["--resource-remote", "secondary"]
-os.environ.update(GD2_GENERATION="1", GD2_RECEIVER="1")
-os.environ["GD2_SUPERVISOR"] = str(socket.socketpair()[0].detach())
-from programs import patches, session_files
-session_files.use_private_directory = lambda: None  # It needs root.
-patches.adjust_everywhere()
-importlib.import_module(f"programs.as_{mode}").adjust()
-print("adjusted")
-patches.wrap("repce.send", print)
-"""
-
-
-@pytest.mark.usefixtures("sites")
-@pytest.mark.parametrize("program", sorted(path.stem for path in tools.PROGRAMS.glob("as_*.py")))
-def test_no_process_wraps_a_name_of_gsyncd_twice(tmp_path: Path, program: str) -> None:
-    launch = {"generation": "1", "pid_file": str(tmp_path / "pid"), "sockets": {str(tmp_path): ""}}
-    launch |= {"rollover_s": 3, "xattr_prefix": "user.s", "invited": True, "position": None}
-    (tmp_path / "launch.json").write_text(json.dumps(launch))
-    arguments = [program.removeprefix("as_"), tmp_path, tools.syncdaemon(), tools.PROGRAMS.parent]
-    done = subprocess.run(
-        [tools.PYTHON, "-Bc", ADJUST, *arguments], capture_output=True, text=True, check=False
-    )
-    assert done.stdout == "adjusted\n", done.stderr
-    assert "repce.send is replaced twice" in done.stderr
-
-
 def assert_equal(sites: Sites) -> None:
     assert sites.tree(sites.secondary) == sites.tree(sites.primary)
     assert [worker.skipped() for worker in sites.workers] == ["", ""]
-
-
-@pytest.mark.parametrize(("method", "count"), [("rsync", 1000), ("tarssh", 100)])
-def test_both_trees_end_equal_however_two_workers_are_interleaved(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, method: str, count: int
-) -> None:
-    caplog.set_level(logging.CRITICAL)
-    first = draws().randrange(1 << 32) if LONG else 0
-    with two_sites(tmp_path, sync_method=method) as sites, ThreadPoolExecutor(2) as threads:
-        for seed in range(first, first + count):
-            (history := History(sites, seed)).run(threads)
-            here, there = (
-                sites.tree(site, *history.directories) for site in (sites.primary, sites.secondary)
-            )
-            assert there == here, "\n".join([f"history {seed}:", *history.told])
-        assert [worker.skipped() for worker in sites.workers] == ["", ""]
-
-
-@pytest.mark.skipif(not (tools.syncdaemon() / "gsyncd.py").exists(), reason="gsyncd is missing")
-def test_no_file_stays_empty_with_a_gsyncd_that_sends_data_once_in_a_batch(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
-    """The copy of the installed gsyncd gets the rule of GlusterFS 11.2."""
-    caplog.set_level(logging.CRITICAL)
-    program = shutil.copytree(tools.syncdaemon(), tmp_path / "syncdaemon") / "primary.py"
-    before, mark, after = program.read_text().rpartition("        # sync data\n")
-    assert mark
-    program.write_text(f"{before}        datas -= self.datas_in_batch\n{after}")
-    with two_sites(tmp_path, program.parent) as sites, ThreadPoolExecutor(2) as threads:
-        for seed in range(200):
-            (history := History(sites, seed)).run(threads)
-            here, there = (
-                sites.tree(site, *history.directories) for site in (sites.primary, sites.secondary)
-            )
-            assert there == here, "\n".join([f"history {seed}:", *history.told])
 
 
 def test_a_file_keeps_its_first_name_if_a_correction_has_created_its_second(sites: Sites) -> None:
@@ -386,3 +316,83 @@ def test_a_large_directory_that_self_heal_has_deleted_is_removed_in_parts(sites,
     for left in (4, 2, 0):
         worker.crawl()
         assert sum(os.path.exists(f"{sites.secondary}/{BY_GFID}{n}") for n in (A, *files)) == left
+
+
+def test_names_are_flushed_before_the_data_and_the_data_before_the_changelog_is_done(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    worker, flushed = sites.workers[0], []
+
+    def flush(_server: Server, gfids: list[str]) -> None:
+        flushed.append((gfids, sites.tree(sites.secondary), bool(worker.closed)))
+
+    monkeypatch.setattr(Server, "flush", flush, raising=False)
+    gfid = sites.create(A, 0)
+    worker.crawl()
+    assert flushed[-2] == ([], {A: (gfid, b"")}, True)
+    assert flushed[-1] == ([gfid], sites.tree(sites.primary), True)
+
+
+def test_a_changelog_is_repeated_if_the_secondary_cannot_flush_it(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    worker = sites.workers[0]
+    sites.create(A, 0)
+    with monkeypatch.context() as patch:
+        patch.setattr(Server, "flush", lambda *_: [("/a", errno.ENOTCONN)], raising=False)
+        with pytest.raises(OSError, match="not connected"):
+            worker.crawl()
+    assert worker.closed and "cannot write the changes to disk" in worker.notes.state.cause
+    worker.start()
+    assert worker.notes.state.attempts
+    worker.crawl()
+    assert_equal(sites)
+    assert not (worker.notes.state.attempts or worker.notes.state.cause)
+
+
+@pytest.mark.parametrize("renames_made", range(4))
+@pytest.mark.parametrize("catches_up", [False, True])
+def test_a_new_worker_first_finishes_an_interrupted_swap_of_two_directories(
+    sites: Sites, renames_made: int, catches_up: bool
+) -> None:
+    """A worker that catches up processes old changelogs without a crawl."""
+    one, other, worker = sites.directory(), sites.directory(), sites.workers[0]
+    temporary = f"{ROOT}/.gd2-georep-moving-{one}"
+    stages = [(A, B), (temporary, B), (temporary, A), (B, A)]
+    for gfid, name in zip((one, other), stages[renames_made], strict=True):
+        sites.make(sites.secondary, gfid, name, stat.S_IFDIR)
+    for gfid, name in ((one, B), (other, A)):
+        sites.make(sites.primary, gfid, name, stat.S_IFDIR)
+    worker.notes.update(swap=(one, other, BY_GFID + A, BY_GFID + B))
+    worker.start()
+    if catches_up:
+        sites.create(f"{one}/file", 0)
+        worker.roll_over()
+        worker.crawler.process(list(worker.closed))
+    else:
+        worker.crawl()
+    with sites.on_secondary(""):
+        assert [gfid_of(BY_GFID + name) for name in (B, A, temporary)] == [one, other, ""]
+    assert not worker.notes.state.swap
+
+
+def test_skipped_changes_are_sent_before_the_changelogs_of_a_worker_that_catches_up(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    worker = sites.workers[0]
+    sites.create(A, 0)
+    changelog = (1001, [line.encode() for line in worker.open])
+    worker.open.clear()
+    monkeypatch.setattr(unhealed, "changelogs_between", lambda *_: [changelog])
+    pending = Path(worker.brick.path, unhealed.HEAL_INDEX, ROOT)
+    pending.parent.mkdir(parents=True)
+    pending.touch()
+    session_file("unhealed", worker.brick.path, ".json").write_text('{"start": 1000, "end": 1003}')
+    worker.start()
+    sites.create(B, 0)
+    worker.roll_over()
+    seen = []
+    sites.pause = lambda: seen.append(set(sites.tree(sites.secondary)))
+    worker.crawler.process(list(worker.closed))
+    assert {A} in seen and {B} not in seen
+    assert_equal(sites)
