@@ -315,3 +315,30 @@ def test_a_malformed_address_is_refused(text: str) -> None:
     with pytest.raises(Refused) as refused:
         parse_address(text)
     assert refused.value.code == "bad-address"
+
+
+@virtual
+async def test_a_pool_of_an_unsupported_release_gets_no_new_peer(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    founder, guest = await site.peer(), await site.peer()
+    monkeypatch.setattr("gd2raft.peers.joining.probed.OLDEST_LEVEL", 1_000_000)
+    with pytest.raises(CommandError, match="Upgrade the pool first"):
+        await founder.probe(guest)
+    with pytest.raises(StepRefused, match="Upgrade the pool first"):
+        await invite(founder, guest)
+    assert guest.pool.identity.role == "founder"
+
+
+@virtual
+async def test_a_stranger_cannot_make_a_clone_take_a_new_id(site: Site) -> None:
+    original, clone = await site.peer(joinsecretfile=""), site.machine(joinsecretfile="")
+    await clone.restore(original.backup())
+    await clone.start()
+    with pytest.raises(CommandError, match="share no join secret"):
+        await original.probe(clone)
+    prober = original.parts.link.prober
+    found = await original.do(prober.find([clone.address]))
+    with pytest.raises(CommandError, match="cannot take a new id"):
+        await original.do(prober.renew(msgspec.structs.replace(found, refusal_kind="")))
+    assert clone.id == original.id

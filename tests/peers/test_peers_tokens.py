@@ -94,6 +94,59 @@ async def test_a_token_can_give_a_machine_the_place_of_a_lost_peer(site: Site) -
     assert member.member.members() == {member.id, successor.id}
 
 
+@virtual
+async def test_a_clone_of_the_only_member_joins_with_a_token_under_a_new_id(site: Site) -> None:
+    member, clone = await site.peer(joinsecretfile=""), site.machine(joinsecretfile="")
+    await clone.restore(member.backup())
+    await clone.start()
+    token = await token_of(member)
+    await assert_refused(member, token, "already in the pool")
+    await join(clone, token)
+    await agree(member, clone)
+    assert len(member.member.members()) == 2
+
+
+@virtual
+async def test_a_member_that_has_not_seen_an_invitation_is_no_clone(site: Site) -> None:
+    first, second = await site.pool(2)
+    second.isolate()
+    await assert_refused(second, await token_of(first), "already in the pool")
+
+
+@virtual
+async def test_a_join_is_not_reported_as_complete_without_the_pools_state(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    member, guest = await site.peer(), await site.peer()
+
+    async def never(*_: object) -> bool:
+        return False
+
+    monkeypatch.setattr(type(guest.member.member_list), "arrives", never)
+    with pytest.raises(CommandError, match="has not yet received the pool's state"):
+        await join(guest, await token_of(member))
+
+
+@virtual
+async def test_a_member_that_stops_during_a_join_leaves_the_guest_free_to_try_again(
+    site: Site,
+) -> None:
+    member, guest = await site.peer(), await site.peer()
+    token, reached = await token_of(member), asyncio.Event()
+
+    async def hang(*_: object) -> None:
+        reached.set()
+        await asyncio.Event().wait()
+
+    member.parts.link.tokens._add = hang
+    refused = asyncio.create_task(assert_refused(guest, token, "did not answer"))
+    await reached.wait()
+    await member.restart()
+    await refused
+    await join(guest, token)
+    assert guest.id in member.member.members()
+
+
 # Takeover tokens
 
 SECRET = bytes(range(20))
