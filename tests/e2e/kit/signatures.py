@@ -5,6 +5,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from kit.machine import run_well
 from kit.peer import Peer
 from kit.waiting import until
 
@@ -38,6 +39,19 @@ def signed_file(directory: Path, data: bytes, on_bricks: Mapping[Peer, Path]) ->
 
 
 def _restart_signer(peer: Peer) -> None:
+    for pid in peer.brick_pids():
+        _serialize_threads(peer, pid)
     (old,) = daemons(peer, "bitd")
     peer.kill_process(old)
     until(lambda: daemons(peer, "bitd") - {old}, "bitd runs again")
+
+
+def _serialize_threads(peer: Peer, pid: int) -> None:
+    """Keep the thread that connects a brick to bitd from being overtaken by the one that it wakes.
+
+    On a busy machine that happens to about every second bitd, so four in a row can fail. On one CPU
+    and with SCHED_BATCH, a thread that wakes up waits for the one that is running.
+    """
+    cpu = min(os.sched_getaffinity(0))
+    run_well(peer.machine, ["taskset", "--all-tasks", "--cpu-list", "--pid", str(cpu), str(pid)])
+    run_well(peer.machine, ["chrt", "--all-tasks", "--batch", "--pid", "0", str(pid)])
