@@ -102,6 +102,9 @@ def test_a_majority_that_self_heal_overwrote_is_reported_and_can_be_restored(poo
     until(lambda: len({copy.read_bytes() for copy in copies}) == 1, "self-heal has guessed")
     (problem,) = run(pool, "repair", "v")["problems"]
     assert (problem["path"], problem["repairable"]) == ("/big", False)
+    logs = [log for peer in pool.peers for log in peer.directory.glob("log/**/*shd*.log")]
+    heals = [line for log in logs for line in log.read_text().splitlines() if "selfheal" in line]
+    assert "has kept the data" in problem["plan"], (problem, heals)
     command = problem["plan"].split("`")[1].split()
     pool[0].gd2_done(*command[1:])
     found = through_fresh_mount(pool, "v")
