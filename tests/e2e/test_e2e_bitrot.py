@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from kit.backups import findings
+from kit.controllers import ON_DEMAND, run_pass
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.signatures import SIGNATURE, daemons, signed_file
@@ -183,8 +184,9 @@ QUICK_WATCH = (
 def test_a_brick_keeps_storing_signatures_after_its_options_have_changed(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1).start()
-    pool.made("v")
+    pool = make_pool(1)
+    pool[0].altered(ON_DEMAND, after_imports=True)
+    pool.start().made("v")
     peer, mount = pool[0], pool.mount("v")
     for words in ("bitrot v enable", "bitrot v signing-time 1"):
         peer.gd2_done("volume", *words.split())
@@ -193,7 +195,8 @@ def test_a_brick_keeps_storing_signatures_after_its_options_have_changed(
     peer.gd2_done("volume", "set", "v", "storage.reserve", "2")
     (log,) = peer.directory.glob("log/bricks/*.log")
     until(lambda: "killed the signer thread" in log.read_text(), "GlusterFS stops the thread")
-    until(lambda: THREAD in procfs.thread_names(pid), "the same process has the thread again", 90)
+    run_pass(peer, "bitrot signing")
+    until(lambda: THREAD in procfs.thread_names(pid), "the same process has the thread again")
     assert signed_file(mount.path, GOOD, {peer: peer.brick_directory("v")})
 
 
@@ -202,7 +205,7 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
 ) -> None:
     pool = make_pool(1)
     peer = pool[0]
-    peer.altered(QUICK_WATCH, after_imports=True)
+    peer.altered(ON_DEMAND + QUICK_WATCH, after_imports=True)
     pool.start().made("v")
     mount, brick = pool.mount("v"), peer.brick_directory("v")
     for words in ("bitrot v enable", "bitrot v signing-time 1"):
@@ -220,7 +223,7 @@ def test_a_brick_that_signs_nothing_is_reported_until_the_advice_is_followed(
     found = until(lambda: findings(peer).get("BITROT_UNSIGNED"), "it is reported", 60)
     assert peer.brick("v") in found["what"]
     peer.restart().ready()
-    pause(3)
+    run_pass(peer, "watch for unsigned files")
     assert "BITROT_UNSIGNED" in findings(peer), "nothing has been signed"
     peer.gd2_done(*found["command"].split()[1:])
     until(lambda: daemons(peer, "bitd") - {signer}, "another signer runs", 60)
