@@ -11,10 +11,10 @@ from typing import Any
 
 import msgspec
 import pytest
-from bench.simulation.memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.changes import Changes, tell

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
-from bench.simulation.memberships import KnownPool
 from memory_store import MemoryStore
 from waiting import until
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.certificates.own_certificate import server_context
 from gd2raft.commands.webhook_add import WebhookAdd

@@ -6,12 +6,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from bench.simulation.memberships import KnownPool
 from leader_kit import CREATE, EnginePool, scenario
 from msgspec.structs import replace
 from pool_kit import peer_id
 from structlog.testing import capture_logs
 
+from bench.simulation.memberships import KnownPool
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import events, model
 from gd2raft.core.guards.consent import NONE, UNATTENDED, Consent
