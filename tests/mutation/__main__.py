@@ -30,6 +30,8 @@ def main() -> int:
     if options.resume and not COVERAGE.exists():
         sys.exit("there is no run to resume; leave out --resume")
     coverage = Coverage(data_file=COVERAGE, include=list(changed))
+    # The default core reports a line only once, so only the first test that ran it would judge it.
+    coverage.set_option("run:core", "ctrace")
     if not options.resume and not runs.measure(coverage, options.tests):
         sys.exit("the fast tests fail without any fault; fix them first")
     coverage.load()
