@@ -620,46 +620,6 @@ class TestNeighbours:
             assert page.run("return document.documentElement.scrollWidth") == PHONE
             assert page.run("return document.querySelector('b')") is None
 
-    def test_the_dashboard_manages_shares_users_and_groups(self, site: Office) -> None:
-        with site.rig.hosts[3].network(), open_page() as page:
-            warnings: list[str] = []
-
-            def submit(where: str, button: str, **fields: str) -> None:
-                page.click(f"{where} button", button)
-                for name, text in fields.items():
-                    page.type(name, text)
-                picture(button)
-                warnings.extend(page.submit())
-
-            def picture(name: str) -> None:
-                if directory := os.environ.get("GD2_PICTURES"):
-                    page.picture(Path(directory, f"{name}.png"))
-
-            user, group, share = (f"tr[data-key={name}]" for name in ("ida", "web", "news"))
-            page.log_in(site.servers[0].address, site.run("cat /var/lib/gd2raft/auth"))
-            page.click("nav a", "Access")
-            page.click("main a", "Shares page")
-            submit("main", "Add a user", name="ida", password="one", repeated="two")
-            page.find("dialog .wrong", "differ")
-            page.click("dialog button", "Cancel")
-            submit("main", "Add a user", name="ida", password="one", repeated="one")
-            submit("main", "Add a group", name="web", members=USER)
-            submit("main", "Add a share", name="news", path="/news", readers="@web")
-            assert "short timeouts" in " ".join(warnings)
-            assert not site.opens(share="news", login="ida%one")
-            submit(group, "Change", members=f"{USER}, ida")
-            assert site.opens(share="news", login="ida%one") and not put(
-                site, "a", b"a", "news", "ida%one"
-            )
-            submit(share, "Change", writers="ida")
-            submit(user, "Set the password", password="two", repeated="two")
-            assert put(site, "a", b"a", "news", "ida%two") and not put(site, "a", b"a", "news")
-            picture("managed")
-            for row in (share, group, user):
-                submit(row, "Remove")
-        lists = [site.json(f"share {kind} list") for kind in ("", "group", "user")]
-        assert not {"news", "web", "ida"} & {each["name"] for found in lists for each in found}
-
 
 def lock_is_free(site: Office) -> bool:
     code = f"import fcntl; fcntl.lockf(open('{LOCK_FILE}', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB, 1)"

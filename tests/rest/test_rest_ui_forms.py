@@ -13,20 +13,11 @@ pytestmark = pytest.mark.fast
 TESTS = Path(__file__).parents[1]
 SCRIPTS = {name: file.body.decode() for name, file in files.files().items() if name.endswith(".js")}
 FORM_ID = re.compile(r'\bid: "(?!main"|options")([a-z-]+)"')  # Those two name elements.
-SHARES_TEST = "deploy/test_shares.py", "test_the_dashboard_manages_shares_users_and_groups"
-SENT_BY_SHARES_TEST = {
-    *("smb-share-add", "smb-share-change", "smb-share-remove"),
-    *("smb-user-add", "smb-user-password", "smb-user-remove"),
-    *("smb-group-add", "smb-group-change", "smb-group-remove"),
-}
-"""These need machines with Samba. That test sends each once, and leaves their checkboxes alone."""
-ONLY_REFUSED = {"smb-set-up"}
-"""tests/e2e/test_e2e_dashboard_forms.py sends this only with an address that is refused."""
 
 
 def named_by_tests() -> set[str]:
     names = set()
-    for path in TESTS.glob("e2e/test_e2e_dashboard*.py"):
+    for path in TESTS.glob("*/test_*dashboard*.py"):
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.Call) and ast.unparse(node.func) == "sending":
                 names |= {ast.literal_eval(argument) for argument in node.args[1:]}
@@ -36,8 +27,7 @@ def named_by_tests() -> set[str]:
 def test_a_browser_test_sends_every_form():
     ids = [found for script in SCRIPTS.values() for found in FORM_ID.findall(script)]
     assert len(ids) == len(set(ids)), "two forms have the same id"
-    assert set(ids) == named_by_tests() | SENT_BY_SHARES_TEST | ONLY_REFUSED
-    assert f"def {SHARES_TEST[1]}(" in (TESTS / SHARES_TEST[0]).read_text()
+    assert set(ids) == named_by_tests()
 
 
 def test_every_form_has_an_id():

@@ -66,6 +66,8 @@ class Forms:
         field = self.page.find(f"dialog [name={name}]")
         if isinstance(value, bool):
             if field.is_selected() != value:
+                # A long dialog's buttons stay at its bottom, where they can cover a checkbox.
+                self.page.run("arguments[0].scrollIntoView({block: 'center'})", field)
                 field.click()
         elif field.tag_name == "select":
             self.page.run(OPTION, field, value).click()
