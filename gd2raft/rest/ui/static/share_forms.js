@@ -67,7 +67,10 @@ export const add_user = () => ({
 });
 
 export const set_password = (user) => ({
-  id: "smb-user-password", title: `Set the password of ${user.name}`, verb: "Save", fields: password_fields(), request: (typed) => post(`${path("users", user)}/password`, with_password(typed)),
+  id: "smb-user-password", title: `Set the password of ${user.name}`, verb: "Save",
+  // The hidden field tells a password manager whose password this is. It has no name, so it is not sent.
+  fields: [h("input", { type: "text", autocomplete: "username", value: user.name, hidden: true }), password_fields()],
+  request: (typed) => post(`${path("users", user)}/password`, with_password(typed)),
 });
 
 export const remove_user = (user) => ({ id: "smb-user-remove", ...removal("users", user, "The user is disconnected and leaves all groups. The user's files stay.") });
