@@ -29,6 +29,7 @@ SUBMIT_AND_CANCEL = """document.querySelector("dialog form").requestSubmit();
   document.querySelector(arguments[0]).click()"""
 # The function `tick` of live.js, which returns to the login form, runs once a second.
 AFTER_THREE_TICKS = "setTimeout(arguments[0], 3000)"
+ASKS_BEFORE_LEAVING = "return !dispatchEvent(new Event('beforeunload', { cancelable: true }))"
 
 
 @pytest.fixture
@@ -327,3 +328,97 @@ def test_usage_and_the_audit_trail_show_the_apis_figures(make_pool: MakePool, pa
     page.find("tbody", "created")
     page.type("volume", "v")
     page.find("tbody:not(:has(tr:nth-child(5))) tr:first-child", "second")
+
+
+@pytest.mark.long
+def test_a_peer_that_joins_a_zone_is_not_drained_or_detached_by_an_open_dialog(
+    make_pool: MakePool, page: Page
+) -> None:
+    first, *old, late = make_pool(4).start().form().peers
+
+    def move(peer: Peer, zone: str) -> None:
+        first.must("POST", f"/v1/peers/{peer.id}", {"zone": zone})
+
+    def confirm_after_the_zone_has_grown() -> None:
+        move(late, "old")
+        page.click(SUBMIT)
+        page.find("dialog .wrong", "Zone old has changed")
+        page.click(CANCEL)
+        move(late, "new")
+
+    for peer in old:
+        move(peer, "old")
+    log_in(page, first)
+    forms.visit(page, "peers")
+    page.find("[data-key=Zones]", "old")
+    page.click("button", "Drain peers")
+    page.click("[name=zone] option", "old")
+    page.click(SUBMIT, "Preview")
+    page.find("[data-form=drain-start]")
+    page.wait_for_dialog()
+    confirm_after_the_zone_has_grown()
+    assert first.get("/v1/drain")["state"] == "none"
+
+    first.must("POST", "/v1/drain", {"zone": "old"})
+    page.click("button", "Detach zone old")
+    page.find("dialog", "This removes 2 peers")
+    page.type("confirm", "old")
+    confirm_after_the_zone_has_grown()
+    assert len(first.peers()) == 4
+
+    page.click("button", "Detach zone old")
+    forms.Forms(page).submit("zone-detach", confirm="old")
+    assert {peer["id"] for peer in first.peers()} == {first.id, late.id}
+
+
+@pytest.mark.long
+def test_an_open_dialog_does_not_give_a_demoted_user_the_old_role_back(
+    make_pool: MakePool, page: Page
+) -> None:
+    pool = make_pool(1).start()
+    peer = pool[0]
+    pool.made("v", started=False)
+    peer.must("POST", "/v1/users", {"name": "ann", "role": "admin"})
+    log_in(page, peer)
+    page.click("nav a", "Access")
+    page.click("td button", "Change")
+    page.click("[name=volume] option", "Only v")
+    peer.must("POST", "/v1/users/ann", {"role": "viewer"})
+    page.click(SUBMIT, "Save")
+    page.find("dialog .wrong", "User ann has changed")
+    assert peer.get("/v1/users") == [{"name": "ann", "role": "viewer"}]
+
+    page.click(CANCEL)
+    page.find("[data-key=ann]", "viewer")
+    forms.Forms(page).send("user-change", "Change", volume="v")
+    assert peer.get("/v1/users") == [{"name": "ann", "role": "viewer", "volume": "v"}]
+
+
+@pytest.mark.long
+def test_the_browser_asks_before_it_leaves_a_page_that_shows_a_secret(
+    make_pool: MakePool, page: Page
+) -> None:
+    log_in(page, make_pool(1).start()[0])
+    page.click("nav a", "Access")
+    page.click("button", "Add a user")
+    assert not page.run(ASKS_BEFORE_LEAVING)
+    page.type("name", "ann\n")
+    page.find("dialog .command code")
+    assert page.run(ASKS_BEFORE_LEAVING)
+    page.click(SUBMIT, "Done")
+    page.find(NO_DIALOG)
+    assert not page.run(ASKS_BEFORE_LEAVING)
+
+
+@pytest.mark.long
+def test_the_admin_of_one_volume_is_not_offered_to_restore_or_delete_a_snapshot(
+    with_snapshot: tuple[Peer, Page],
+) -> None:
+    peer, page = with_snapshot
+    user = peer.must("POST", "/v1/users", {"name": "ann", "role": "admin", "volume": "v"})
+    page.click("header button", "Log out")
+    page.find("h1", "Log in")
+    page.log_in(peer.address, user["secret"], "ann")
+    page.browser.get_log("browser")  # Chromium has complained about the step over plain HTTP.
+    page.click("td a", "v")
+    assert page.find("[data-key=Snapshots] td .actions").text == "Activate"

@@ -51,10 +51,16 @@ const renewal_text = (user) => (user.name === here().user
   ? "Your old secret and your API tokens stop working. Copy the new secret, because you must log in again with it."
   : "The old secret and the user's API tokens stop working.");
 
+// The form sends both the role and the volume, so it would undo a change that was made meanwhile.
+const user_basis = (user) => ({
+  name: `User ${user.name}`, facts: user,
+  load: async () => (await all("/v1/users")).find(({ name }) => name === user.name),
+});
+
 function buttons(user) {
   const path = `/v1/users/${part(user.name)}`;
   return h("div", { class: "actions" },
-    action("Change", { id: "user-change", title: `Change ${user.name}`, verb: "Save", fields: rights(user), request: (typed) => post(path, typed) }),
+    action("Change", { id: "user-change", title: `Change ${user.name}`, verb: "Save", fields: rights(user), basis: user_basis(user), request: (typed) => post(path, typed) }),
     action("New secret", { id: "user-renew", title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: renewal_text(user), request: () => post(`${path}/renew`), done: reveal_secret }),
     action("Remove", { id: "user-remove", title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", request: () => del(path) }, "danger"));
 }

@@ -1,7 +1,7 @@
 // @ts-nocheck
 // Drains: the dialogs that preview and start one, and the card that shows the progress.
 
-import { del, get, part, post } from "./api.js";
+import { all, del, get, part, post } from "./api.js";
 import { h } from "./dom.js";
 import { ago, count, size } from "./format.js";
 import { may } from "./me.js";
@@ -20,6 +20,14 @@ const target_field = () => field("New peer for the bricks in directories, which 
 const more = (number) => number > 0 && h("p", { class: "quiet" }, `… and ${number} more.`);
 const total = (counts) => Object.values(counts).reduce((sum, number) => sum + number, 0);
 
+const ids_in_zone = (zone, peers) => peers.filter((peer) => peer.metadata._zone === zone).map((peer) => peer.id).sort();
+
+// A request for a zone also covers the peers that have joined it since the dialog opened.
+const zone_basis = (zone, peers) => ({
+  name: `Zone ${zone}`, facts: ids_in_zone(zone, peers),
+  load: async () => ids_in_zone(zone, await all("/v1/peers")),
+});
+
 // A daemon that is too old for drains has none.
 export const load_drain = (peer) => get(peer ? `/v1/drain?peers=${part(peer)}` : "/v1/drain").then((answer) => answer.data, () => null);
 
@@ -36,13 +44,14 @@ function offline_note(peer) {
 
 // Describe the dialog that shows what the drain would do. `selection` has either `peers` or `zone`.
 async function preview(selection, name) {
+  const basis = selection.zone && zone_basis(selection.zone, await all("/v1/peers"));
   const found = (await get(`/v1/drain/preview?${query_of(selection)}`)).data;
   const rows = found.moves.slice(0, ROWS).map((move) => ({ key: move.brick, cells: [move.volume, host_of(move.brick), [host_of(move.target), move.note && h("div", { class: "quiet" }, prose(move.note))]] }));
   const bytes = found.moves.every((move) => move.size) ? ` (${size(found["moving-size"])})` : "";
   const amount = `This moves ${count(found.moving, "brick")}${bytes}.`;
   const fit = total(found.staying) ? "" : " All bricks fit.";
   return {
-    id: "drain-start", title: `Drain ${name}`, verb: "Drain", danger: true,
+    id: "drain-start", title: `Drain ${name}`, verb: "Drain", danger: true, basis,
     text: found.moving ? amount + (found.fits ? fit : " Not all bricks fit.") : "No brick moves automatically.",
     fields: [
       found.peers.filter((peer) => !peer.online).slice(0, STAYS).map(offline_note),
@@ -84,7 +93,10 @@ const detaching = (name, leaving, path) => ({
 
 export const detach_peer = (peer) => ({ id: "peer-detach", title: `Detach ${peer.name}`, ...detaching(peer.name, [peer], `/v1/peers/${part(peer.id)}`) });
 
-const detach_zone = (zone, members) => ({ id: "zone-detach", title: `Detach zone ${zone}`, ...detaching(zone, members, `/v1/zones/${part(zone)}/peers`) });
+const detach_zone = (zone, members) => ({
+  id: "zone-detach", title: `Detach zone ${zone}`, basis: zone_basis(zone, members),
+  ...detaching(zone, members, `/v1/zones/${part(zone)}/peers`),
+});
 
 // Offer to detach a zone if all of its peers are drained, and otherwise one peer at a time.
 function detach(drained, everyone) {

@@ -149,6 +149,11 @@ const is_held = (box) => box.getAttribute("closedby") === "none";
 
 export const close_dialogs = () => document.querySelectorAll("dialog").forEach((box) => is_held(box) || box.close());
 
+// Make the browser ask before a reload or a closed tab discards a secret, or the answer that carries one.
+addEventListener("beforeunload", (event) => {
+  if ([...document.querySelectorAll("dialog[open]")].some(is_held)) event.preventDefault();
+});
+
 function open_box(title, form, closed = () => {}) {
   const oncancel = (event) => { if (is_held(box)) event.preventDefault(); };
   const box = h("dialog", { "aria-label": title, oncancel, onclose: () => { box.remove(); closed(); } }, form);
@@ -172,6 +177,13 @@ const NOTHING = { storage: [], warnings: [] };
 const has_news = (preview, shown) =>
   preview.storage.join() !== shown.storage.join() || (preview.warnings.length > 0 && shown.warnings.length === 0);
 
+// Throw if the facts that a dialog shows differ from those that `load` returns now. Asking again
+// would not help, because the dialog's text and values would still be the old ones.
+async function check_basis({ name, facts, load }) {
+  if (JSON.stringify(await load()) === JSON.stringify(facts)) return;
+  throw new Error(`${name} has changed since this dialog opened, so nothing was done. Cancel the dialog and open it again.`);
+}
+
 // Open the dialog through which every change runs. It sends a change only after a dry run that has
 // succeeded, and accepts only the harms that the user has confirmed.
 //
@@ -179,7 +191,8 @@ const has_news = (preview, shown) =>
 // `request(values)` returns the change for the form's values, or a list of changes to make in order.
 // `done(data, values)` receives the last answer. `confirm` is a name that the user must type.
 // A form that only leads to another dialog has `next(values)`, which returns that dialog's description.
-function dialog({ id, title, text, fields = [], confirm, verb, danger = false, request, done, next }) {
+// `basis` describes the facts from which the text or the initial values were built (see `check_basis`).
+function dialog({ id, title, text, fields = [], confirm, verb, danger = false, request, done, next, basis }) {
   if (!id) throw new Error(`the dialog "${title}" has no id`);
   const inputs = h("fieldset", {}, fields);
   const has_inputs = inputs.querySelector("[name]") !== null;
@@ -242,6 +255,7 @@ function dialog({ id, title, text, fields = [], confirm, verb, danger = false, r
     let answer = null;
     while (changes.length > 0) {
       const preview = await dry_run(changes[0]);
+      if (basis) await check_basis(basis);
       const [confirmed, current] = [await version, await load_version()];
       if (is_withdrawn()) return;
       version = current;

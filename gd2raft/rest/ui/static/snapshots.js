@@ -58,8 +58,8 @@ const buttons = (volume, s) => h("div", { class: "actions" },
     : action("Activate", { id: "snapshot-activate", title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", request: () => post(path(s, "/activate")) })),
   may("operator", true) && action("Clone", { id: "snapshot-clone", title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [name_field("Name of the new volume", "clonename")],
     request: (typed) => post(path(s, "/clone"), typed), done: (_, typed) => { location.hash = `#/volumes/${part(typed.clonename)}`; } }),
-  may("admin") && action("Restore", () => restore(volume, s)),
-  may("admin") && action("Delete", { id: "snapshot-delete", title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", request: () => del(path(s)) }, "danger"));
+  may("admin", true) && action("Restore", () => restore(volume, s)),
+  may("admin", true) && action("Delete", { id: "snapshot-delete", title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", request: () => del(path(s)) }, "danger"));
 
 // Stopping the volume does not help if the snapshot cannot be restored at all, so say that first.
 async function restore(volume, s) {
