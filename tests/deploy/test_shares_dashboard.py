@@ -107,7 +107,7 @@ def flip_the_switches(forms: Forms, site: Office) -> None:
     forms.send("smb-share-add", "Add a share", name="public", path="/public", **values)
     assert switched_on() == set(opened)
     assert site.opens(share="public", login=GUEST) and not put(site, "a", b"a", "public")
-    page.find(PUBLIC, "read-only, guests, previous versions")
+    assert "anyone" in page.find(PUBLIC, "read-only, guests, previous versions").text
     scene(page, "shares-served")
 
     change("streams")

@@ -29,6 +29,7 @@ const unused = () => card(["SMB", may("admin", true) && action("Set up SMB", for
   h("p", { class: "empty" }, "The pool does not serve Windows clients yet."));
 
 const access = (share) => {
+  if (share.guests) return "anyone, without a password";
   const lists = ["users", "readers", "writers"].filter((key) => share[key].length);
   return lists.length ? lists.map((key) => h("div", {}, h("span", { class: "quiet" }, `${key}: `), share[key].join(", "))) : "all users";
 };
