@@ -125,6 +125,7 @@ def test_a_damaged_copy_is_replaced_under_all_its_names(sites: Sites) -> None:
     with_a_damaged_copy(sites)
     sites.catch_up()
     assert_equal(sites)
+    assert not sites.workers[0].notes.state.removed
 
 
 def test_with_tarssh_a_damaged_copy_is_kept_and_reported(tmp_path: Path) -> None:
@@ -135,7 +136,10 @@ def test_with_tarssh_a_damaged_copy_is_kept_and_reported(tmp_path: Path) -> None
         assert len(worker.skipped().splitlines()) == 1
 
 
-def test_a_worker_that_dies_after_removing_a_damaged_copy_creates_it_again(sites: Sites) -> None:
+@pytest.mark.parametrize("catches_up", [False, True])
+def test_a_worker_that_dies_after_removing_a_damaged_copy_creates_it_again(
+    sites: Sites, catches_up: bool
+) -> None:
     with_a_damaged_copy(sites)
 
     def die_once_it_is_removed() -> None:
@@ -146,8 +150,11 @@ def test_a_worker_that_dies_after_removing_a_damaged_copy_creates_it_again(sites
     with pytest.raises(SystemExit):
         sites.catch_up()
     sites.pause = lambda: None
-    sites.workers[0].start()
-    sites.catch_up()
+    (worker := sites.workers[0]).start()
+    if catches_up:
+        worker.crawler.process(list(worker.closed))
+    else:
+        sites.catch_up()
     assert_equal(sites)
     assert not json.loads(sites.workers[0].notes.path.read_text())["removed"]
 
@@ -396,3 +403,28 @@ def test_skipped_changes_are_sent_before_the_changelogs_of_a_worker_that_catches
     worker.crawler.process(list(worker.closed))
     assert {A} in seen and {B} not in seen
     assert_equal(sites)
+
+
+def test_the_progress_mark_reaches_the_secondary(
+    sites: Sites, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    worker, marks = sites.workers[0], []
+    monkeypatch.setattr(Server, "set_stime", lambda *words: marks.append(words[-1]), raising=False)
+    worker.start()
+    worker.crawler.sendmark(".", (1003, 0))
+    assert marks == [(1003, 0)]
+
+
+@pytest.mark.parametrize("catches_up", [False, True])
+def test_a_restarted_worker_has_recovered_after_an_idle_look_or_an_old_changelog(
+    sites: Sites, catches_up: bool
+) -> None:
+    (worker := sites.workers[0]).start()
+    assert worker.notes.state.attempts
+    if catches_up:
+        sites.create(A, 0)
+        worker.roll_over()
+        worker.crawler.process(list(worker.closed))
+    else:
+        worker.crawl()
+    assert not worker.notes.state.attempts

@@ -294,3 +294,16 @@ async def test_a_learner_finds_another_learner_that_has_recovered_the_pool(site:
     await asyncio.sleep(10)
     await survivor.recover("begin", "")
     await agree(survivor, learner)
+
+
+@virtual
+async def test_a_recovery_waits_until_the_peer_has_compared_its_history(site: Site) -> None:
+    voter, learner = await site.pool(2)
+    await voter.stop()
+    compared = asyncio.Event()
+    learner.pool.history_checked = compared.wait
+    recovery = learner.recover("begin", "")
+    await asyncio.sleep(30)
+    assert not learner.member.votes()
+    compared.set()
+    assert (await recovery).needed and learner.member.leads()

@@ -58,6 +58,7 @@ async def test_a_token_that_is_expired_unknown_or_of_another_pool_admits_nobody(
     token = await token_of(member)
     await assert_refused(guest, token, "does not know this token", secret=bytes(20))
     await assert_refused(guest, token, "does not know this token", addresses=(stranger.address,))
+    await assert_refused(guest, token, "192.0.2.99:24008: ", addresses=("192.0.2.99:24008",))
     authority = bytes.fromhex(stranger.pool.tls.authority)
     await assert_refused(guest, token, "does not come from the pool", authority=authority)
     assert member.member.members() == {member.id}
