@@ -4,8 +4,9 @@ A single task per process ensures that starts and stops never overlap. The task 
 and actual state, takes the next action, and repeats. `want`, `signed_in` and the exit of the
 process only update that state and wake the task.
 
-A process that fails is restarted with a backoff. One that an administrator stops stays down until
-`resume` is called, or until it is no longer wanted.
+A process that fails is restarted with a backoff (failures.py), and may be reported as crashed
+(crash_reports.py). One that an administrator stops stays down until `resume` is called, or until it
+is no longer wanted.
 
 A brick or service that shares a process is supervised in the same way. Starting it attaches it to
 that process, and stopping it detaches it (shared_process.py).
@@ -22,21 +23,20 @@ import time
 from collections.abc import Callable
 
 from gd2raft.core.monitoring.conditions import Reason
-from gd2raft.process import crashes, log_errors, members, procfs, stop_cause
-from gd2raft.process.backoff import Backoff
+from gd2raft.process import log_errors, members, procfs, stop_cause
 from gd2raft.process.command_line import CommandLine, Launch
+from gd2raft.process.crash_reports import CrashReports
+from gd2raft.process.failures import ISOLATED, Failures
 from gd2raft.process.handle import Handle, describe_exit, open_verified
 from gd2raft.process.resources import Resources
 from gd2raft.process.shared_process import Member
 from gd2raft.process.shared_processes import SharedProcesses
 from gd2raft.process.spawn import Spawned, adopted, forget_files
-from gd2raft.process.specs import Crash, Problem, ProcessStatus, Refusal, State
+from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State
 from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
 Running = Handle | Member
 """A process, or a place in a shared process."""
-_STARTS_BEFORE_A_PROBLEM = 2  # One start may lose a race for its port.
-_ISOLATED = "it was isolated, and restarts when its disk responds"
 
 
 class Supervisor:
@@ -57,11 +57,10 @@ class Supervisor:
         self._unexplained: Running | None = None  # An adopted brick whose SIGNOUT may still arrive.
         self._isolated = False  # The current or the last process was killed by `isolate`.
         self._has_run = False
-        self._memory_kills = 0
-        self._unproven: Crash | None = None  # It counts once this daemon has restarted the process.
         self._resources = resources
         self._sharing = sharing
-        self._backoff = Backoff(resources.timing)
+        self._failures = Failures(key, resources)
+        self._crashes = CrashReports(key, resources)
         self._wake = asyncio.Event()
         self._online_since = 0.0
         self._deadline = 0.0
@@ -71,10 +70,7 @@ class Supervisor:
         self._stopping = self._spawning = False
         self._early: int | None = None
         self._served = False
-        self._port = self._log_offset = self._restarts = self._failed_starts = 0
-        self._last_error = ""
-        self._failed_xlator = ""
-        self._refusal: Refusal | None = None
+        self._port = self._log_offset = 0
         self._shown: ProcessStatus | None = None
         self._task = asyncio.create_task(self._run(), name=f"keep {key}")
 
@@ -112,7 +108,9 @@ class Supervisor:
         """
         if self.handle is not None:
             self.handle.signal(signal.SIGKILL)
-            self._isolated, self._online_since, self._last_error = True, 0.0, _ISOLATED
+            self._isolated = True
+            self._online_since = 0.0
+            self._failures.last_error = ISOLATED
             self._resources.log.info("brick isolated", key=self.key, pid=self.handle.pid)
             self._touch()
 
@@ -142,11 +140,11 @@ class Supervisor:
         self._port = line.port
         self._log_offset = log_offset
         if not (self._has_run or was_running or self._once or line.foreign):
-            self._note_unseen_crash(line.log_file, log_offset)
+            self._crashes.first_started(line.log_file, log_offset)
         self._has_run = True
         self._signed_out = self._restart_anyway = self._isolated = False
-        if self._last_error == _ISOLATED:
-            self._last_error = ""
+        if self._failures.last_error == ISOLATED:
+            self._failures.last_error = ""
         self._end_manual_stop()
         self._online_at = None
         timing = self._resources.timing
@@ -201,7 +199,7 @@ class Supervisor:
         elif (handle := self._unexplained) is not None and self._state() == "waiting":
             self._signed_out = True
             if self._was_stopped(handle):
-                self._restarts -= 1
+                self._failures.restarts -= 1
                 self._stay_down(handle)
                 self._touch()
 
@@ -255,46 +253,22 @@ class Supervisor:
             pid=handle.pid if handle else 0,
             port=handle.line.port if handle and online else 0,
             since=self._online_since if online else 0.0,
-            restarts=self._restarts,
-            last_error=self._last_error,
+            restarts=self._failures.restarts,
+            last_error=self._failures.last_error,
             finished=self.finished,
             stopped=self.stopped,
-            reason=self._reason(),
-            failed_xlator="" if online else self._failed_xlator,
+            reason=Reason.STOPPED if self.stopped else self._failures.reason,
+            failed_xlator="" if online else self._failures.failed_xlator,
         )
-
-    def _reason(self) -> str:
-        if self.stopped:
-            return Reason.STOPPED
-        if self._last_error == _ISOLATED:
-            return Reason.ISOLATED
-        refusal = self._refusal
-        return refusal.reason if refusal and refusal.cause == self._last_error else ""
 
     def problem(self, *, patience_ended: bool = False) -> Problem | None:
         """Return why the process is not in its desired state, or None if it may get there soon."""
         if self.as_wanted():
             return None
         if self.wanted is None:
-            return (
-                self._cannot(
-                    f"{self.key} did not stop",
-                    "its disk may be hung; check whether the process is in state D",
-                )
-                if patience_ended
-                else None
-            )
-        if self._refusal is not None:
-            return Problem(
-                self.key, f"{self.key} cannot be started", self._refusal.cause, self._refusal.hint
-            )
-        if self._failed_starts >= _STARTS_BEFORE_A_PROBLEM or patience_ended:
-            return self._cannot(f"{self.key} did not come online", f"see {self.wanted.log_file}")
-        return None
-
-    def _cannot(self, what: str, hint: str) -> Problem:
-        return Problem(
-            self.key, what, self._last_error or f"no answer yet (it is {self._state()})", hint
+            return self._failures.stop_problem(self._state()) if patience_ended else None
+        return self._failures.start_problem(
+            self._state(), self.wanted.log_file, patience_ended=patience_ended
         )
 
     def _state(self) -> State:
@@ -304,7 +278,7 @@ class Supervisor:
             return "online" if self.online else "starting"
         if self.wanted is None or self._rests:
             return "down"
-        return "waiting" if self._backoff.left_s(loop_time()) and not self._spawning else "starting"
+        return "waiting" if self._failures.delay_left_s and not self._spawning else "starting"
 
     # The supervising task
 
@@ -320,7 +294,7 @@ class Supervisor:
                     cause=repr(error),
                     exc_info=True,
                 )
-                self._last_error = repr(error)
+                self._failures.last_error = repr(error)
                 await asyncio.sleep(1)
         self._touch()
         self._resources.done(self.key)
@@ -338,11 +312,11 @@ class Supervisor:
                 ),
                 None,
             )
-        elif left_s := self._backoff.left_s(loop_time()):
+        elif left_s := self._failures.delay_left_s:
             await self._until(
                 lambda: (
                     self.handle is not None
-                    or not self._backoff.left_s(loop_time())
+                    or not self._failures.delay_left_s
                     or self.wanted is None
                 ),
                 left_s,
@@ -377,15 +351,9 @@ class Supervisor:
         try:
             if self._resources.admit is not None and self.key.startswith("/"):
                 port = await self._resources.admit(self.key)
-                self._port = self._port if self._restarts else self._port or port
+                self._port = self._port if self._failures.restarts else self._port or port
         except Refusal as refusal:
-            self._refusal = refusal
-            if refusal.cause != self._last_error:
-                self._resources.log.warning(
-                    "a brick is not started", key=self.key, cause=refusal.cause, hint=refusal.hint
-                )
-            self._last_error = refusal.cause
-            self._backoff.failed(loop_time(), 0.0)
+            self._failures.not_admitted(refusal)
         except OSError as error:
             self._fail(f"cannot read the brick's disk: {error.strerror or 'it does not respond'}")
         else:
@@ -408,12 +376,12 @@ class Supervisor:
             try:
                 await self._launch(launch)
             except Refusal as refusal:
-                self._refusal = refusal
+                self._failures.refusal = refusal
                 self._fail(refusal.cause)
             except (OSError, TimeoutError) as error:
                 self._fail(f"cannot start {launch.program}: {error}")
             else:
-                self._refusal = None
+                self._failures.refusal = None
             finally:
                 self._spawning = False
                 self._touch()
@@ -438,7 +406,7 @@ class Supervisor:
             return
         self._stopping = self._restart_anyway = True
         if self.online:
-            self._last_error = ""  # An earlier failure does not explain this stop.
+            self._failures.last_error = ""  # An earlier failure does not explain this stop.
         self._touch()
         self._resources.log.info(
             "stopping a brick or service process",
@@ -453,7 +421,7 @@ class Supervisor:
                 ask_first = self.online and bool(handle.line.brick_name)
                 await self._resources.stop(self.key, handle, ask_first=ask_first)
             if not handle.ended:
-                self._last_error = f"pid {handle.pid} survived SIGKILL"
+                self._failures.last_error = f"pid {handle.pid} survived SIGKILL"
                 self._resources.log.error(
                     "a process survived SIGKILL; check dmesg for a hung disk",
                     key=self.key,
@@ -475,13 +443,13 @@ class Supervisor:
         if handle.exit_code == 0 and self._once and not self._stopping:
             self.finished = True
         elif self._isolated:
-            self._restarts += 1
+            self._failures.restarts += 1
         elif isinstance(handle, Member) and handle.displaced:
             pass  # It starts again at once.
         elif self._has_ended_its_run(handle):
             # It starts again only if its owner has got no result, as after `killall glusterfs`.
             now = loop_time()
-            self._backoff.failed(now, now - (self._online_at or now))
+            self._failures.backoff.failed(now, now - (self._online_at or now))
             self._resources.log.info("process ended its run", key=self.key, pid=handle.pid)
         elif self._was_stopped(handle):
             self._stay_down(handle)
@@ -518,8 +486,8 @@ class Supervisor:
 
     def _stay_down(self, handle: Running) -> None:
         self.stopped = True
-        self._unproven = None
-        self._last_error = stop_cause.STOPPED
+        self._crashes.stopped_by_hand()
+        self._failures.last_error = stop_cause.STOPPED
         self._resources.log.warning(
             "a process was stopped by hand and is not restarted; to start it, run `gd2 volume "
             "start VOLUME force`",
@@ -529,7 +497,7 @@ class Supervisor:
 
     def _end_manual_stop(self) -> None:
         if self.stopped:
-            self._last_error = ""
+            self._failures.last_error = ""
         self.stopped = False
         self._unexplained = None
 
@@ -538,7 +506,7 @@ class Supervisor:
         if self._online_at is None:
             self._port = 0  # The port may be the cause.
         elif not self._once:  # Its job reports on such a service.
-            self._note_crash(handle, loop_time() - self._online_at)
+            self._crashes.died(handle, loop_time() - self._online_at, self._log_offset)
         errors = ""
         if handle.exit_code != -signal.SIGKILL or self._online_at is None:
             read = log_errors.last_line_since if handle.line.foreign else log_errors.errors_since
@@ -549,19 +517,6 @@ class Supervisor:
         if errors and not handle.line.foreign:
             self._note_failed_xlator(handle)
 
-    def _note_crash(self, handle: Running, ran_s: float) -> None:
-        """A shutdown of the machine also kills processes, but nothing restarts them afterwards."""
-        crash = crashes.of_exit(self.key, handle, ran_s, self._memory_kills, self._log_offset)
-        if crash is not None and crash.is_proven:
-            self._resources.crashes.append(crash)
-        else:
-            self._unproven = crash
-
-    def _note_unseen_crash(self, log_file: str, log_offset: int) -> None:
-        """Record that the previous process has crashed while no daemon was running."""
-        if crash := crashes.in_log(self.key, log_file, log_offset):
-            self._resources.crashes.append(crash)
-
     def _note_failed_xlator(self, handle: Running) -> None:
         xlator = log_errors.failed_xlator_since(handle.line.log_file, self._log_offset)
         if isinstance(handle, Member):
@@ -570,36 +525,16 @@ class Supervisor:
                 return  # The graph of another member has failed.
             if not handle.line.brick_name:  # A process refuses such a brick, and survives.
                 self._sharing.keep_apart(self.key)
-        self._failed_xlator = xlator
+        self._failures.failed_xlator = xlator
 
     def _fail(self, cause: str, **fields: object) -> None:
-        now, ran_s = loop_time(), 0.0
-        if self._online_at is None:
-            self._failed_starts += 1
-        else:
-            ran_s = now - self._online_at
-        self._restarts += 1
-        self._last_error = cause
-        self._failed_xlator = ""
-        delay_s = self._backoff.failed(now, ran_s)
-        if self.wanted is not None:
-            self._resources.log.warning(
-                "process failed and is restarted automatically; see the `cause` field and the "
-                "process's log",
-                key=self.key,
-                cause=cause,
-                again_in_s=delay_s,
-                **fields,
-            )
+        self._failures.add(cause, self._online_at, is_wanted=self.wanted is not None, **fields)
 
     def _come_online(self) -> None:
         if not self._online_since and self.handle is not None and not self._isolated:
             self._online_since = time.time()
-            self._failed_starts = 0
-            self._memory_kills = crashes.memory_kills()
-            if self._unproven is not None:
-                self._resources.crashes.append(self._unproven)
-                self._unproven = None
+            self._failures.failed_starts = 0
+            self._crashes.came_online()
             self._signed_out = self._restart_anyway = False
             self._online_at = loop_time() if self._online_at is None else self._online_at
             if isinstance(self.handle, Member):
@@ -610,9 +545,7 @@ class Supervisor:
         self._touch()
 
     def _forgive(self) -> None:
-        self._backoff.reset()
-        self._failed_starts = 0
-        self._refusal = None
+        self._failures.forgive()
         self.finished = False
 
     def _fits(self) -> bool:

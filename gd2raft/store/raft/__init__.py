@@ -126,6 +126,7 @@ The shell that performs the I/O:
 
 From a client to the log:
 
+    routing.py            sends each commit and read to whoever leads
     client.py             exactly once: sessions and sequence numbers   Raft 8; thesis 6.3
     forwarding.py         commits and reads forwarded to the leader     thesis 6.2
     forward_batches.py    many forwarded commits in one request
@@ -141,6 +142,7 @@ On disk:
     wal.py                the log's file format (docs/design/wal.md)
     snapshot.py           log snapshots, which replace old entries      Raft 7; thesis 5
     commit_index_file.py  saves the commit index for the next start
+    opening.py            restores the log and the state at the start
     adoption.py           replaces the log with another peer's state
     offline_log.py        opens a log without a daemon, for recovery
 

@@ -2,7 +2,7 @@
 
 A voter runs a Raft core, while a learner receives committed entries from the feed. Both keep the
 same log in the same files and apply it with the same code. voting_mode.py switches between
-them.
+them. opening.py restores the log at the start, and routing.py takes commits and reads to the leader.
 
 This module does not depend on sockets, the peer RPC or the feed's topology. Messages, forwarded
 operations and entries leave through callbacks and arrive through methods.
@@ -18,14 +18,12 @@ from functools import partial
 from gd2raft.core.kv import Commit, Event, Put, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
 from gd2raft.store.listing import listed
-from gd2raft.store.raft import adoption, batch, forwarding, messages, wal
+from gd2raft.store.raft import adoption, batch, messages, opening, wal
 from gd2raft.store.raft import read_index as reads
 from gd2raft.store.raft.callbacks import Links
-from gd2raft.store.raft.client import Client, ProposalAnswer
 from gd2raft.store.raft.clock import Clock, LoopClock
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
-from gd2raft.store.raft.forward_batches import ForwardBatches
 from gd2raft.store.raft.local_log import Diverged, LocalLog
 from gd2raft.store.raft.log import (
     OPERATIONS,
@@ -38,10 +36,10 @@ from gd2raft.store.raft.log import (
 )
 from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.pace import Pace
-from gd2raft.store.raft.proposer import Proposer, Waiting
+from gd2raft.store.raft.routing import Routing
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
-from gd2raft.store.raft.storage import SNAPSHOT, WAL, Loaded, Storage, load
+from gd2raft.store.raft.storage import SNAPSHOT, WAL, Storage, load
 from gd2raft.store.raft.timelines import MARK_BITS, Position
 from gd2raft.store.raft.voter import Voter
 from gd2raft.store.raft.voter_changes import VoterChanges
@@ -107,16 +105,15 @@ class RaftStore:
         self.note_leader = mode.note_leader
         self.mirror = Mirror(lambda: self.links.partner(), self.now)
         self.peer = peer
-        self._proposer = Proposer(settings)
-        self._client = self._new_client()
-        self._leader_clock = forwarding.LeaderClock()
-        self._forward_batches = ForwardBatches(
-            lambda to, data, timeout_s: self.links.forward(to, data, timeout_s),
-            self._leader_clock,
-            self.now,
-        )
-        # A dict preserves the order, so that simulations replay exactly.
-        self._changed: dict[asyncio.Future[None], None] = {}
+        self._routing = routing = Routing(self, local, mode, rng, clock)
+        self._proposer = routing.proposer
+        self.leads = routing.leads
+        self.leader = routing.leader
+        self.has_quorum = routing.has_quorum
+        self.is_full = routing.is_full
+        self.wait_change = routing.wait_change
+        self.take_forward = routing.take_forward
+        self.handle_forward_read = routing.handle_forward_read
         self._closed = False
         changes = VoterChanges(self)
         self.add_voter = changes.add_voter
@@ -158,7 +155,12 @@ class RaftStore:
         loaded = await disk.compute(lambda: load(disk, peer))
         if loaded is not None:
             pool = loaded.identity.pool
-            await store._start(loaded, await disk.compute(lambda: known_committed(pool)))
+            hint = await disk.compute(lambda: known_committed(pool))
+            await opening.restore(store._local, disk, store.settings, loaded, hint)
+            if store.is_suspended and loaded.log.config.voters == (peer,):
+                # A sole voter may have answered every entry of its log, whatever the hint says.
+                store._local.apply_until(loaded.log.last_index)
+            store.follow_mode()
         elif expect:
             raise WalCorrupt(
                 disk.path(WAL),
@@ -169,57 +171,6 @@ class RaftStore:
         # On a slow disk, the promise of a start has expired before this peer accepts connections.
         store.mirror.renew_promise()
         return store
-
-    async def _start(self, loaded: Loaded, known_committed: tuple[int, int]) -> None:
-        self._check_committed(loaded, known_committed[0])
-        if loaded.torn:
-            where = {"file": self._disk.path(WAL), "bytes": loaded.torn}
-            logger.warning(
-                "removed an incompletely written end of the Raft log; its entries had not been "
-                "acknowledged, so no action is needed",
-                extra=where,
-            )
-        storage = Storage(self._disk, loaded.identity, loaded.log, self._local.new_nonce)
-        self._local.attach(storage)
-        if loaded.meta is not None and loaded.frozen is not None:
-            self._local.snapshot_meta = loaded.meta
-            self._local.state_machine = StateMachine(
-                self.settings,
-                loaded.frozen,
-                (loaded.meta.index, loaded.meta.term),
-                loaded.meta.last_change,
-            )
-        await storage.write_again(loaded.image)
-        index, term = known_committed
-        # If that exact entry is in the log, so is every earlier one (log matching).
-        if loaded.log.term_at(index) == term:
-            self._local.apply_until(index)
-        if self.is_suspended and loaded.log.config.voters == (self.peer,):
-            # A sole voter may have answered every entry of its log, whatever the hint says.
-            self._local.apply_until(loaded.log.last_index)
-        self.follow_mode()
-
-    def _check_committed(self, loaded: Loaded, index: int) -> None:
-        """Raise WalCorrupt if a voter's log ends before an entry that it had stored and committed.
-
-        Such a log has been truncated and must not be used. A learner is exempt because it does not
-        fsync each write. A power failure may lose the end of its log, and the feed resends it.
-        """
-        last = max(loaded.log.last_index, loaded.meta.index if loaded.meta else 0)
-        if index > last and self.peer in loaded.log.config.voters:
-            raise WalCorrupt(
-                self._disk.path(WAL),
-                loaded.size,
-                f"it ends with entry {last}, but entry {index} was committed",
-            )
-
-    def _new_client(self) -> Client:
-        return Client(
-            self,
-            lambda: f"{self.peer}/{self._rng.randbytes(8).hex()}",
-            self.settings.leader_wait_s,
-            self.settings.commits_max,
-        )
 
     # Store: reading
 
@@ -339,7 +290,7 @@ class RaftStore:
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> Result:
         self.require_running()
-        return await self._client.commit(commit, self.commit_timeout_s(timeout_s))
+        return await self._routing.client.commit(commit, self.commit_timeout_s(timeout_s))
 
     def commit_timeout_s(self, timeout_s: float) -> float:
         """Extend a caller's timeout, which assumes a fast disk, while this peer's disk is slow."""
@@ -348,13 +299,8 @@ class RaftStore:
 
     async def linearizable(self, *, timeout_s: float) -> int:
         self.require_running()
-        await reads.wait_linearizable(self, timeout_s, self.settings.leader_wait_s)
+        await reads.wait_linearizable(self._routing, timeout_s, self.settings.leader_wait_s)
         return self.revision
-
-    async def forward_read(self, leader: str, deadline: float) -> int | None:
-        """Request a read index from the leader. Return None if it does not provide one."""
-        reply = await self.links.forward_read(leader, forwarding.READ_INDEX, deadline - self.now())
-        return forwarding.decode_answer(reply).index or None
 
     def require_running(self) -> None:
         if self._local.failed is not None:
@@ -365,46 +311,15 @@ class RaftStore:
                 "finished starting or changing pools"
             )
 
-    # client.Router
-
-    def leads(self) -> bool:
-        return self._voter is not None and self._voter.core.can_propose
+    # The Raft core
 
     @property
     def term(self) -> int:
         return self._mode.term
 
-    def leader(self) -> str:
-        """Return the known leader, or "" if it is unknown or is this peer."""
-        leader = self._voter.core.leader if self._voter is not None else self._mode.hint[0]
-        return "" if leader == self.peer else leader
-
-    def has_quorum(self) -> bool:
-        if self._voter is None or not self._voter.core.votes:
-            return self._mode.hint[2]
-        return self._voter.core.has_quorum(self.now())
-
     def was_just_cut_off(self) -> bool:
         """Return whether this voter has only just heard from its leader again."""
         return self._voter is not None and self._voter.core.election.was_just_cut_off(self.now())
-
-    def is_full(self) -> bool:
-        """Return whether the local disk is full and no other peer leads.
-
-        A leader whose disk is full steps down.
-        """
-        return self._local.storage is not None and self._local.storage.full and not self.leader()
-
-    def submit(self, operation: bytes, deadline: float) -> asyncio.Future[Result]:
-        answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        self.offer([Waiting(operation, deadline, answer)])
-        return answer
-
-    def offer(self, operations: Sequence[Waiting]) -> None:
-        """Propose the operations, together with any others from this event loop iteration."""
-        if not self._proposer.waiting:
-            asyncio.get_running_loop().call_soon(self._pump_proposals)
-        self._proposer.submit(operations)
 
     def flush_commit(self) -> None:
         """Announce the latest commit now, because a command's steps may wait for it on voters."""
@@ -415,53 +330,6 @@ class RaftStore:
         """Send the commit index to `peer` now if it is a voter, because it is waiting for it."""
         if self._voter is not None:
             self._voter.do(lambda core, now: core.tell(peer, now))
-
-    def _pump_proposals(self) -> None:
-        if self._voter is None or not self._voter.core.can_propose:
-            self.fail_proposals("this peer is no longer the leader")
-        else:
-            self._voter.do(lambda core, now: self._proposer.pump(core, now))
-
-    async def forward_operation(
-        self, leader: str, operation: bytes, deadline: float
-    ) -> ProposalAnswer:
-        await self._leader_clock.refresh(leader, self.links.forward_read, deadline, self.now)
-        async with asyncio.timeout(max(0.0, deadline - self.now())):
-            return await self._forward_batches.add(leader, operation, deadline)
-
-    async def wait_change(self, timeout_s: float) -> None:
-        waiter = asyncio.get_running_loop().create_future()
-        self._changed[waiter] = None
-        try:
-            async with asyncio.timeout(timeout_s):
-                await waiter
-        except TimeoutError:
-            pass
-        finally:
-            self._changed.pop(waiter, None)
-
-    # The leader's side of forwarding
-
-    def take_forward(
-        self, data: bytes, timeout_s: float, reply: Callable[[bytes], None], peer: str = ""
-    ) -> None:
-        """Propose forwarded operations, and call `reply` once with the encoded answers.
-
-        If the sender `peer` is a voter, it also waits for the commit index, so that is sent
-        immediately.
-        """
-        if self._voter is not None and peer in self._voter.core.progress:
-            self._voter.core.flush_commit()
-        forwarding.answer_operations(self, data, timeout_s, reply)
-
-    async def handle_forward_read(self, data: bytes, timeout_s: float) -> bytes:
-        """Answer a forwarded request for a read index or for this peer's clock."""
-        return await forwarding.answer_read(self, data, timeout_s)
-
-    async def read_index(self) -> int | None:
-        """Return a read index from this leader, or None if it lost the leadership."""
-        assert self._voter is not None
-        return await self._voter.read_index()
 
     # Raft messages
 
@@ -528,7 +396,7 @@ class RaftStore:
             self._local.state_machine.replace(StateMachine(self.settings).state.freeze(), (0, 0))
             self._local.snapshot_meta = None
             self._mode.hint = ("", 0, True)
-            self._client = self._new_client()
+            self._routing.forget_session()
             await self._create(pool, log)
             await self._disk.remove(SNAPSHOT)
 
@@ -559,10 +427,7 @@ class RaftStore:
         self._proposer.fail(why)
 
     def wake(self) -> None:
-        changed, self._changed = self._changed, {}
-        for waiter in changed:
-            if not waiter.done():
-                waiter.set_result(None)
+        self._routing.wake()
         self.links.on_change()
 
     def require_leader(self) -> Voter:
@@ -596,7 +461,7 @@ class RaftStore:
     async def close(self) -> None:
         """Stop the store. Every acknowledged change is already on disk."""
         self._closed = True
-        self._forward_batches.close()
+        self._routing.close()
         self._mode.close()
         await self._stop_parts()
         self._local.state_machine.history.close()
