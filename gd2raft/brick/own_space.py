@@ -5,6 +5,9 @@ import os
 import time
 from typing import NamedTuple
 
+from gd2raft.brick import walker
+from gd2raft.core.unknown import Incomplete
+
 ENTRY_BYTES = 4096
 """An allowance for an inode with its attributes, or for a directory of handles."""
 HANDLE_DIRECTORIES = 256 + 256 * 256
@@ -26,26 +29,19 @@ def measure(brick: str, limit_s: float) -> Space | None:
     deadline = time.monotonic() + limit_s
     size = 0
     names = 0
-    directories = 0
-    pending = [brick]
-    while pending:
-        directories += 1
-        directory = pending.pop()
-        try:
-            entries = os.scandir(directory)
-        except FileNotFoundError, NotADirectoryError:
-            return None  # A client may have renamed it to a place that has already been visited.
-        with entries:
-            for entry in entries:
-                if time.monotonic() > deadline:
-                    return None
-                if directory == brick and entry.name == ".glusterfs":
-                    continue
-                names += 1
-                if entry.is_dir(follow_symlinks=False):
-                    pending.append(entry.path)
-                with contextlib.suppress(FileNotFoundError):
-                    size += entry.stat(follow_symlinks=False).st_blocks * 512
+    directories = 1
+    root = os.fsencode(brick)
+    for found in walker.by_path(root, skip=walker.skip_metadata, deadline=deadline):
+        if time.monotonic() > deadline:
+            return None
+        if isinstance(found, Incomplete):
+            if found.so_far.has_vanished:
+                return None  # A client may have renamed it to a place that has been visited.
+            raise found.so_far.error
+        names += 1
+        directories += found.is_directory
+        with contextlib.suppress(FileNotFoundError):
+            size += os.lstat(root + found.path.encode("latin-1")).st_blocks * 512
     # A directory's handle is a symbolic link, and each handle can need two new directories.
     inodes = names + directories + min(2 * names, HANDLE_DIRECTORIES)
     return Space(size + inodes * ENTRY_BYTES, inodes)

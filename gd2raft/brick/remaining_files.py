@@ -21,7 +21,7 @@ from typing import Literal
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.brick import ordered_walk
+from gd2raft.brick import walker
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.tree import handle_directories
 
@@ -31,7 +31,6 @@ DEBRIS_MAX = 10_000
 """The position must fit into one value of the store."""
 PIECE_S = 0.5
 CLOCK_TOLERANCE_S = 60.0
-NOT_DATA = (".glusterfs", ".trashcan")
 HANDLES = frozenset(f"{number:02x}" for number in range(256))
 
 
@@ -106,7 +105,7 @@ class _Search:
 
     def _names(self) -> Iterator[None]:
         root, after = os.fsencode(self.brick), self.piece.at.after
-        for path, is_directory in ordered_walk.paths(root, after, is_skipped=NOT_DATA.__contains__):
+        for path, is_directory in walker.paths(root, after, skip=walker.skip_metadata_and_trash):
             piece, name = self.piece, path.encode("latin-1")
             for _, info, may_be_debris in _data([] if is_directory else [root + name]):
                 if may_be_debris and len(piece.at.debris) < DEBRIS_MAX:
@@ -171,7 +170,7 @@ def _trash_checksum(brick: str) -> int:
 
 def _files(directory: str) -> Iterator[bytes]:
     root = os.fsencode(directory)
-    found = ordered_walk.paths(root)
+    found = walker.paths(root)
     return (root + path.encode("latin-1") for path, is_directory in found if not is_directory)
 
 

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from gd2raft.brick import ordered_walk
+from gd2raft.brick import walker
 from gd2raft.brick.tree import gfid_of, status_of
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.restored_bricks.restored_copies import OldFiles
@@ -69,7 +69,7 @@ def fits_twice(directory: str) -> bool:
 
 def _entries(directory: str) -> Iterator[tuple[str, os.stat_result]]:
     root = os.fsencode(directory)
-    for path, _ in ordered_walk.paths(root):
+    for path, _ in walker.paths(root):
         if (status := status_of(root + path.encode("latin-1"))) is not None:
             yield path, status
 

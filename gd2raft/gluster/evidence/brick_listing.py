@@ -16,14 +16,14 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.brick import heal_index, marks, ordered_walk, ranges, shared_attributes
-from gd2raft.brick.ordered_walk import Directories
+from gd2raft.brick import heal_index, marks, ranges, shared_attributes, walker
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.brick.tree import GFID, attribute, gfid_of, hole_end, status_of
+from gd2raft.brick.walker import Directories
 from gd2raft.core.copies.content_comparison import Span
 from gd2raft.core.copies.copy_comparison import Entry, Listing, Reading
 from gd2raft.core.copies.entries import RANGE_BYTES
-from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of, is_internal
+from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 from gd2raft.process.disk_calls import DISKS
@@ -133,7 +133,7 @@ def _page(known: Directories, wanted: ListingQuery) -> Listing:
     root = os.fsencode(wanted.brick)
     served = os.path.lexists(f"{wanted.brick}/{handle_of(ROOT_GFID)}")
     os.stat(root)
-    for path, _ in ordered_walk.paths(root, wanted.after, is_skipped=is_internal, known=known):
+    for path, _ in walker.paths(root, wanted.after, skip=walker.skip_internal, known=known):
         if (entry := _entry(wanted.brick, root + path.encode("latin-1"))) is None:
             continue
         entries[path] = entry

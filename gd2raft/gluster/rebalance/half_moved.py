@@ -13,6 +13,7 @@ are therefore only listed before the next run, and corrected once they have left
 
 import asyncio
 import contextlib
+import itertools
 import os
 import stat
 import time
@@ -22,10 +23,12 @@ from pathlib import Path
 import msgspec
 import structlog
 
+from gd2raft.brick import walker
 from gd2raft.brick.inside_volume import inside
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import MOVING
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
@@ -38,6 +41,7 @@ CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 RESTORE_S = 60.0
 ATTEMPTS, RETRY_S = 5, 3.0
+PIECE_ENTRIES = 1000
 TWO_NAMES = 3
 """The link count of such a file on a brick, where its handle is one more link."""
 
@@ -66,8 +70,8 @@ class HalfMoved:
     async def search(self, job: Job) -> set[Flagged]:
         volume, found = self._context.view().volume(job.volume), set[Flagged]()
         for brick in self._context.bricks(volume) if volume else ():
-            directories = _flagged(brick.path)
-            while (files := await DISKS.run(brick.path, next, directories, None)) is not None:
+            pieces = _flagged(brick.path)
+            while (files := await DISKS.run(brick.path, next, pieces, None)) is not None:
                 found.update(files)
         self._searched[job.volume] = job.id
         return found
@@ -107,18 +111,32 @@ class HalfMoved:
 
 
 def _flagged(brick: str) -> Iterator[list[Flagged]]:
-    """Yield the flagged files of each directory, so that a long search can be cancelled."""
+    """Yield the flagged files in pieces, so that a long search can be cancelled."""
     root = os.fsencode(brick)
-    for directory, below, names in os.walk(root):
-        if directory == root:
-            below[:] = [name for name in below if name not in (b".glusterfs", b".shard")]
+    walk = walker.by_path(root, skip=walker.skip_metadata_and_shards)
+    for piece in itertools.batched(walk, PIECE_ENTRIES, strict=False):
         found = []
-        for file in (os.path.join(directory, name) for name in names):
-            with contextlib.suppress(OSError):
-                if _is_at_risk(status := os.lstat(file)) and os.getxattr(file, LINK_TO):
-                    path, mode = file.removeprefix(root), _without_flags(status.st_mode)
-                    found.append(Flagged(brick, path, gfid_of(file), mode))
+        for entry in piece:
+            if isinstance(entry, Incomplete):
+                _warn_of_gap(brick, entry)
+            elif not entry.is_directory:
+                path = entry.path.encode("latin-1")
+                file = root + path
+                with contextlib.suppress(OSError):
+                    if _is_at_risk(status := os.lstat(file)) and os.getxattr(file, LINK_TO):
+                        mode = _without_flags(status.st_mode)
+                        found.append(Flagged(brick, path, gfid_of(file), mode))
         yield found
+
+
+def _warn_of_gap(brick: str, gap: Incomplete[walker.Gap]) -> None:
+    if not gap.so_far.has_vanished:
+        log.warning(
+            "a directory was not searched for half-moved files; check the disk, and check the "
+            "modes of its files through a mount after the job",
+            brick=brick,
+            cause=gap.why,
+        )
 
 
 def _is_at_risk(status: os.stat_result) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Generator, Iterator
 import xxhash
 from msgspec.structs import replace
 
-from gd2raft.brick import marks
+from gd2raft.brick import marks, walker
 from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION, LINK_TO
 from gd2raft.brick.shared_attributes import (
@@ -26,7 +26,6 @@ from gd2raft.brick.tree import (
     attribute,
     directory_link,
     gfid_of,
-    is_hidden,
     opened,
     recorded_entries,
     sorted_names,
@@ -41,6 +40,7 @@ from gd2raft.core.copies.entries import (
     Twin,
     readable,
 )
+from gd2raft.core.unknown import Incomplete
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.scan import digests, flags, handles, usage_counts
@@ -144,49 +144,50 @@ class Reader:
                     entry, name, read_placement(self._tree, self._setup, directory)
                 )
             if entry is not None and entry.is_directory:
-                top = wanted.top.rstrip("/")
-                after = wanted.after[len(top) :].split("/")[1:]
-                yield from self._below(directory, name, top, after, wanted.deep, (0.0, 1.0))
+                yield from self._below(directory, name, wanted)
 
-    def _below(
-        self,
-        parent: int,
-        own_name: bytes,
-        path: str,
-        after: list[str],
-        deep: bool,
-        span: tuple[float, float],
-    ) -> Walk:
-        """Yield a directory's contents after the relative path `after`. `span` is its progress."""
-        try:
-            with opened(parent, own_name) as directory:
-                if directory is None:
-                    return
-                gfid = gfid_of(directory)
-                first = after[0] if after else ""
-                placed = read_placement(self._tree, self._setup, directory)
-                for text, place, share in sorted_names(directory):
-                    if text < first or (not path and is_hidden(text)):
-                        continue
-                    name = text.encode("latin-1")
-                    self._fraction = span[0] + span[1] * place
-                    inner = (self._fraction, span[1] * share)
-                    if text == first:
-                        yield from self._below(
-                            directory, name, f"{path}/{text}", after[1:], deep, inner
-                        )
-                        continue
-                    os.fchdir(directory)
-                    if (entry := self._listed(f"{path}/{text}", name, gfid, deep)) is None:
-                        continue
-                    if entry.path == "/lost+found" and not entry.gfid:  # It is the file system's.
-                        continue
-                    yield self._for_listing(entry, name, placed)
-                    if entry.is_directory:
-                        yield from self._below(directory, name, entry.path, [], deep, inner)
-        except OSError as error:
-            if error.errno not in GONE:
-                self._errors.append(f"{readable(path or '/')}: {error.strerror}")
+    def _below(self, parent: int, own_name: bytes, wanted: ListPage) -> Walk:
+        """Yield the contents of the directory `wanted.top` that follow `wanted.after`."""
+        walk = walker.by_descriptor(
+            parent,
+            own_name,
+            self._describe_directory,
+            path=wanted.top.rstrip("/"),
+            after=wanted.after,
+            skip=walker.skip_hidden,
+        )
+        with contextlib.closing(walk):
+            for found in walk:
+                if isinstance(found, Incomplete):
+                    self._note_gap(found.so_far)
+                    continue
+                self._fraction = found.fraction
+                try:
+                    entry = self._visit(found, wanted.deep)
+                except OSError as error:
+                    self._note_gap(walker.Gap(found.directory.path, error))
+                    found.directory.is_abandoned = True
+                    continue
+                if entry is not None:
+                    found.is_directory = entry.is_directory
+                    yield entry
+
+    def _describe_directory(self, directory: int) -> tuple[str, Placement]:
+        return gfid_of(directory), read_placement(self._tree, self._setup, directory)
+
+    def _visit(self, found: walker.OpenEntry[tuple[str, Placement]], deep: bool) -> Entry | None:
+        parent_gfid, placed = found.directory.facts
+        name = found.name.encode("latin-1")
+        os.fchdir(found.directory.descriptor)
+        if (entry := self._listed(found.path, name, parent_gfid, deep)) is None:
+            return None
+        if entry.path == "/lost+found" and not entry.gfid:  # It is the file system's.
+            return None
+        return self._for_listing(entry, name, placed)
+
+    def _note_gap(self, gap: walker.Gap) -> None:
+        if gap.error.errno not in GONE:
+            self._errors.append(f"{readable(gap.path or '/')}: {gap.error.strerror}")
 
     def _for_listing(self, entry: Entry, name: bytes, placed: Placement) -> Entry:
         if not entry.is_directory and placed.seeks(name) is False:
