@@ -65,7 +65,7 @@ class SimConnection:
         return reply
 
     def drop(self, why: str) -> None:
-        self.server.continuity.states.forget(self)
+        self.server.continuity.states.forget(self)  # type: ignore[arg-type]
 
 
 class SimDaemon:
@@ -106,21 +106,21 @@ class SimDaemon:
             secret=lambda: self.secret,
         )
         self.continuity = Continuity(
-            self,
+            self,  # type: ignore[arg-type]
             self.store,
-            HistoryClient(self, lambda: b""),
+            HistoryClient(self, lambda: b""),  # type: ignore[arg-type]
             Divergence(directory),
             consequences,
             random.Random(world.rng.random()),
         )
         self.second_copy = SecondCopy(
-            self,
+            self,  # type: ignore[arg-type]
             self.store,
             sync_commit_index=peer.disk.flush,
             refuses_connections=self._refuses_connections,
             now=lambda: Moment(world.loop.now, world.loop.now, None),
         )
-        self.handlers = HistoryRpc(self).handlers()
+        self.handlers = HistoryRpc(self).handlers()  # type: ignore[arg-type]
 
     def start(self) -> None:
         self.continuity.open()
@@ -206,7 +206,7 @@ class SimDaemon:
             await asyncio.sleep(FOLLOW_EVERY_S)
             upstream = self._upstream()
             if upstream is not (self.following and self.following.server):
-                self.following = upstream and SimConnection(self, upstream)
+                self.following = SimConnection(self, upstream) if upstream else None
                 self.wake()
             if upstream is not None:
                 upstream.liveness.follows(self.peer_id, self.world.loop.now)

@@ -136,7 +136,7 @@ class Engine:
         self.things = things
         name = peer.name
         self._known = known = KnownPool(name, store, current=False)
-        known.online = lambda: world.liveness[name]
+        known.online = lambda: world.liveness[name]  # type: ignore[method-assign]
         locks = StepLocks()
         self.leader = leader.LeaderEngine(
             known,

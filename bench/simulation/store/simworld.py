@@ -86,7 +86,7 @@ class SimLoop(asyncio.BaseEventLoop):
     def time(self) -> float:
         return self.now
 
-    def run_in_executor(
+    def run_in_executor(  # type: ignore[override]
         self, _executor: object, work: Callable[..., Any], *arguments: Any
     ) -> asyncio.Future[Any]:
         """Do a thread's work at once, because virtual time would not wait for a thread."""
@@ -409,7 +409,7 @@ class World:
             return
         peer.store = store
         pump = store._proposer.pump
-        store._proposer.pump = lambda core, now: self.watch_proposals(
+        store._proposer.pump = lambda core, now: self.watch_proposals(  # type: ignore[method-assign]
             peer, core, lambda: pump(core, now)
         )
 
