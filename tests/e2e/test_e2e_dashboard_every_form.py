@@ -3,6 +3,7 @@
 GD2_PICTURES=DIRECTORY saves every page there: wide and on a phone, light and dark.
 """
 
+import contextlib
 import os
 import shutil
 import signal
@@ -41,17 +42,25 @@ def log_in(page: Page, peer: Peer) -> None:
 def opened_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Pool, Page]]:
     with open_pool(4, tmp_path_factory.mktemp("p"), "namespaces", spare=1) as pool:
         LoopDevices(pool.start().form().peers)
-        with pool[0].machine.network(), page_without_script_errors() as page:
-            log_in(page, pool[0])
+        # Other tests of this file run in between, and must not find this pool's network entered.
+        browser = contextlib.ExitStack()
+        try:
+            with pool[0].machine.network():
+                page = browser.enter_context(page_without_script_errors())
+                log_in(page, pool[0])
             yield pool, page
+        finally:
+            with pool[0].machine.network():
+                browser.close()
 
 
 @pytest.fixture
 def site(opened_site: tuple[Pool, Page]) -> Iterator[tuple[Pool, Page]]:
     """Provide four peers with devices and without volumes, and a browser that is logged in."""
     pool, page = opened_site
-    yield pool, page
-    visit(page, "manual")  # This also closes a dialog that a failed test has left open.
+    with pool[0].machine.network():
+        yield pool, page
+        visit(page, "manual")  # This also closes a dialog that a failed test has left open.
     for peer in (each for each in pool[0].peers() if each.get("in-maintenance")):
         pool[0].must("POST", f"/v1/peers/{peer['id']}/maintenance/exit")
     for mount in pool.mounts:
