@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 import pytest
+from health_kit import run_checks
 from memory_store import MemoryStore
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
@@ -44,7 +45,7 @@ class Leader(SimulatedLeader):
 
 
 def codes(pool: Pool) -> list[str]:
-    return [each.code.name for check in monitoring.CHECKS for each in check.find(pool.view())]
+    return [each.code.name for each in run_checks(monitoring.CHECKS, pool.view())]
 
 
 def scheduled(pool: Pool) -> list[str]:
