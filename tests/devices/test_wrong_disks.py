@@ -182,7 +182,7 @@ def test_force_does_not_give_up_a_disk_that_the_devices_file_hides(
     with pytest.raises(ProvisionRefused, match=f"run `vgimportdevices vg_{FIRST}`"):
         asyncio.run(storage.find(search))
     ((code, text),) = asyncio.run(lvm_watch._disk_problems(device(1), []))
-    assert code == "DEVICE_MISPLACED" and moved_disk in text
+    assert code.name == "DEVICE_MISPLACED" and moved_disk in text
 
     subprocess.run(["lvm", "vgimportdevices", f"vg_{FIRST}"], check=True)
     assert asyncio.run(storage.find(search)) == {"mounts": "/m"}

@@ -250,7 +250,11 @@ def main() -> None:
     sys.setrecursionlimit(DEPTH_MAX)
     source = sys.stdin.buffer
     while setup := _next_line(source):
-        worker = Worker(msgspec.json.decode(setup, type=Setup))
+        try:
+            worker = Worker(msgspec.json.decode(setup, type=Setup))
+        except OSError as error:
+            _send(Reply(error=f"its directory cannot be opened: {error.strerror}", offline=True))
+            return
         with contextlib.closing(worker):
             if not _serve(worker, source):
                 return

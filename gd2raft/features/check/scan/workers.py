@@ -60,8 +60,9 @@ class Worker:
             answered = False
             try:
                 async with asyncio.timeout(ANSWER_S):
-                    if self._process is None or self.has_exited:
-                        await self._start()
+                    is_running = self._process is not None and not self.has_exited
+                    if not is_running and (problem := await self._start()):
+                        return refusal(problem)
                     reply = await self._exchange(request.encode())
                 answered = True
                 return reply.decode()
@@ -73,14 +74,16 @@ class Worker:
                 if not answered:  # A late reply would be taken for that of the next request.
                     self._hang_up()
 
-    async def _start(self) -> None:
+    async def _start(self) -> str:
+        """Give the brick to a process, and return why it cannot be read, or ""."""
         self._process = self._spares.take() or await asyncio.create_subprocess_exec(
             *(sys.executable, "-P", "-m", "gd2raft.features.check.scan.worker"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             limit=LINE_BYTES_MAX,
         )
-        await self._exchange(msgspec.json.encode(self.setup))
+        reply = await self._exchange(msgspec.json.encode(self.setup))
+        return msgspec.json.decode(reply, type=Reply).error
 
     async def _exchange(self, line: bytes) -> bytes:
         process = self._process
