@@ -63,9 +63,11 @@ def _trail(directory: str) -> list[list[str]]:
             for number in range(count):
                 _change(pool, number)
         first = "/v1/audit?user=nobody"
+        full.reconnect()
         wait_for(
             "the events are archived", lambda: _event_count(full) <= events.KEPT + events.SLACK
         )
+        short.reconnect()
         for number in range(COMMANDS):
             for label, pool in pools.items():
                 _timed(samples, label, "volume edit", lambda: _change(pool, number))  # noqa: B023
@@ -98,10 +100,9 @@ def main(words: list[str]) -> int:
         help="[%(default)s]",
     )
     options = parser.parse_args(words)
-    rows = [["", "median ms"]]
+    heading = ["", "median ms"]
     if options.only != "audit":
-        rows += _usage(options.volumes, options.directory)
+        report.show([heading, *_usage(options.volumes, options.directory)])
     if options.only != "usage":
-        rows += _trail(options.directory)
-    report.show(rows)
+        report.show([heading, *_trail(options.directory)])
     return 0
