@@ -88,7 +88,7 @@ class Disk:
 
     def _mount_command(self) -> str:
         options = "loop" if self.file_system == BTRFS else "loop,nouuid"
-        if (self.mount_point, self.file_system) == (BRICKS, XFS):
+        if self.file_system == XFS and self.mount_point != STATE:
             options += ",wsync"  # The manual asks for it, and gd2raft mounts its own bricks so.
         return f"mount -o {options} {self.image} {self.mount_point}"
 
