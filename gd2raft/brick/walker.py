@@ -163,10 +163,12 @@ def by_descriptor[T](
     def names_in(entry: Entry, first: str) -> Generator[OpenEntry[T]]:
         if isinstance(entry, OpenEntry):
             opening = tree.opened(entry.directory.descriptor, entry.name.encode("latin-1"))
-            done, whole = entry.fraction, entry.share
+            done = entry.fraction
+            whole = entry.share
         else:
             opening = tree.opened(parent, name)
-            done, whole = 0.0, 1.0
+            done = 0.0
+            whole = 1.0
         with opening as descriptor:
             if descriptor is None or (facts := describe(descriptor)) is None:
                 return

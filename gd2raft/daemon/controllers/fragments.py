@@ -107,7 +107,8 @@ async def _list_directories(context: FeatureContext, path: str) -> float | None:
 
 
 async def _release_holds(context: FeatureContext, key: Key) -> float | None:
-    path, bricks = key.part, context.instance(StartCheck).bricks
+    path = key.part
+    bricks = context.instance(StartCheck).bricks
     listing, needed, began = holds.held(path), False, loop_time()
     try:
         while (gfids := await context.disks.run(path, _some, listing)) and (own := bricks.at(path)):

@@ -3,7 +3,7 @@
 core/volumes/second_set.py explains why, and how clients list them until then. A peer of the old set
 looks each directory up, as any client could. No file moves.
 
-GlusterFS divides the root's names among all sets by itself. The files in the root are therefore
+GlusterFS divides the root's names among all sets automatically. The files in the root are therefore
 looked up too, which gives them link files. Without those, a client could create their names a second
 time while the old set is offline.
 """

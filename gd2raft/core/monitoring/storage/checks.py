@@ -39,7 +39,8 @@ def _find_zone_overlaps(view: ObservedView) -> Iterator[Finding]:
 def _zone_overlap_of(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     peers = filter(None, map(view.peer, volume.peer_ids()))
     if overlap := next(zones.overlaps(volume, {peer.id: peer.named_zone for peer in peers}), None):
-        what, name = overlap.describe(view), volume.name
+        what = overlap.describe(view)
+        name = volume.name
         found = Finding(ZONE_OVERLAP, what, About.VOLUME, name, volume=name)
         yield found._replace(raised_to=Severity.WARNING) if zones.is_strict(volume) else found
 

@@ -138,7 +138,8 @@ def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     for brick in volume.bricks():
         suspect = restored_copies.find(view, brick)
         if suspect is not None and not misplaced.stamp_at(view, brick):
-            name, why = brick_name(view, brick), restored_copies.describe(view, volume, suspect)
+            name = brick_name(view, brick)
+            why = restored_copies.describe(view, volume, suspect)
             what, place = (
                 f"volume {volume.name}: brick {name} {why}",
                 (name, brick.peer_id, volume.name),

@@ -91,7 +91,8 @@ async def _refill_if_empty(context: FeatureContext, path: str, restored: Restore
 
     GlusterFS's guides replace a disk by emptying the brick and forcing the volume to start.
     """
-    rollback, status = restored.rollback, context.processes.status(path)
+    rollback = restored.rollback
+    status = context.processes.status(path)
     if rollback is None or not (rollback.empty and rollback.held) or status.state == "down":
         return True
     request = VolumeResetBrickRefill(volume=restored.volume, peerid=context.peer_id, path=path)
