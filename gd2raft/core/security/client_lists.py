@@ -168,13 +168,19 @@ def reduced(entries: Sequence[str], addresses: Sequence[str]) -> list[str]:
 
 
 def has_entry(entries: Sequence[str], address: str) -> bool:
-    return canonical(address) in map(canonical, re.split(r"[|,()]", ",".join(entries)))
+    return canonical(address) in _canonical_entries(entries)
+
+
+def _canonical_entries(entries: Sequence[str]) -> set[str]:
+    return set(map(canonical, re.split(r"[|,()]", ",".join(entries))))
 
 
 def _union(entries: Sequence[str], addresses: Sequence[str]) -> list[str]:
     found = list(entries)
+    known = _canonical_entries(entries)
     for address in addresses:
-        if not has_entry(found, address):
+        if canonical(address) not in known:
+            known.add(canonical(address))
             found.append(address)
     return found
 
