@@ -1,7 +1,7 @@
 """device set: change the state of a device.
 
 An online device receives new bricks and an offline device does not. The bricks of a failed device
-are also moved to other devices (see daemon/controllers/device_evacuation.py).
+are also moved to other devices (see daemon/controllers/device_evacuation/).
 """
 
 from collections.abc import Iterator

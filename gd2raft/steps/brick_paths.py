@@ -185,8 +185,10 @@ def search_disks[T](
 
 def _overlapped(path: str, others: Iterable[str]) -> str | None:
     """A peer may have thousands of bricks in one directory, so each parent is examined only once."""
-    real, mine = os.path.realpath(path), names(path)
-    known, directories = mine[0] | mine[1], dict[str, _ParentDirectory]()
+    real = os.path.realpath(path)
+    mine = names(path)
+    known = mine[0] | mine[1]
+    directories: dict[str, _ParentDirectory] = {}
     for other in others:
         above, _, name = other.rpartition("/")
         if (directory := directories.get(above)) is None:

@@ -93,7 +93,8 @@ def _may_overlap(view: model.View, peer_id: str, path: str) -> bool:
 
 def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:
     """Raise StepFailed if a running glusterfsd serves the directory, or one above or below it."""
-    real, mine = os.path.realpath(path), brick_paths.names(path)
+    real = os.path.realpath(path)
+    mine = brick_paths.names(path)
 
     def search(processes: list[RunningBrick]) -> RunningBrick | None:
         for each in processes:

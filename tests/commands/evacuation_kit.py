@@ -25,7 +25,7 @@ from gd2raft.core.volumes.free_space import Usage
 from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.guards import Guards, all_effects
 from gd2raft.daemon.admission.replica_reachability import NewCopies
-from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.controllers.device_evacuation.controller import Evacuation
 from gd2raft.daemon.registry import registry
 from gd2raft.extension.rule import Caller
 from gd2raft.gluster.evidence.zone_reports import VolumeReports

@@ -14,7 +14,7 @@ from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.storage import devices, drains
 from gd2raft.core.volumes.free_space import Bounds, Usage
 from gd2raft.core.volumes.open_files import PROTECT
-from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.daemon.controllers.device_evacuation import moves
 from gd2raft.devices.snapshots import backends
 from gd2raft.devices.snapshots.backend import Unsuitable
 from gd2raft.features.drain import health
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.fast
 
 @pytest.fixture(autouse=True)
 def without_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(device_evacuation, "OPEN_FILES_EVERY_S", 0.0)
+    monkeypatch.setattr(moves, "OPEN_FILES_EVERY_S", 0.0)
 
 
 def reporter(fleet: Fleet, number: int) -> Reporter:

@@ -20,8 +20,8 @@ from gd2raft.core.plan import Refused
 from gd2raft.core.records import Drain
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.daemon.controllers import device_evacuation
-from gd2raft.daemon.controllers.device_evacuation import EVERY_S, Evacuation
+from gd2raft.daemon.controllers.device_evacuation import moves, refills
+from gd2raft.daemon.controllers.device_evacuation.controller import EVERY_S, Evacuation
 
 pytestmark = pytest.mark.fast
 
@@ -78,8 +78,8 @@ def test_the_evacuation_polls_until_the_successor_is_full(fleet):
 
 def test_the_successor_of_a_stopped_volume_does_not_count_as_full(fleet):
     stopped = replace(fleet.volume(), state=model.VolumeState.STOPPED)
-    assert asyncio.run(device_evacuation._is_filled(fleet, fleet.volume(), fleet.brick(1)))
-    assert not asyncio.run(device_evacuation._is_filled(fleet, stopped, fleet.brick(1)))
+    assert asyncio.run(refills.is_filled(fleet, fleet.volume(), fleet.brick(1)))
+    assert not asyncio.run(refills.is_filled(fleet, stopped, fleet.brick(1)))
 
 
 @pytest.mark.parametrize(
@@ -112,7 +112,7 @@ def test_a_device_is_removed_only_if_it_is_lost_and_no_snapshot_needs_it(
         **copy_fields,
     )
     fleet.pool.store(copy.key, copy)
-    asyncio.run(device_evacuation._remove_if_lost(fleet, failed.id))
+    asyncio.run(moves._remove_if_lost(fleet, failed.id))
     assert commands == (["device-remove"] if is_removed else [])
 
 
@@ -140,7 +140,7 @@ def test_no_brick_moves_if_the_drain_is_cancelled_while_the_bricks_are_asked(fle
 
 def test_a_brick_that_waits_for_open_files_is_examined_again_after_a_pause(fleet, monkeypatch):
     now = 100.0
-    monkeypatch.setattr(device_evacuation, "loop_time", lambda: now)
+    monkeypatch.setattr(moves, "loop_time", lambda: now)
     fleet.in_use.add("v")
     fleet.drain(3)
     fleet.rounds(2)
@@ -148,7 +148,7 @@ def test_a_brick_that_waits_for_open_files_is_examined_again_after_a_pause(fleet
     fleet.in_use.clear()
     fleet.rounds(1)
     assert not fleet.moved
-    now += device_evacuation.OPEN_FILES_EVERY_S
+    now += moves.OPEN_FILES_EVERY_S
     fleet.rounds(1)
     assert fleet.moved == ["v"]
 
@@ -186,7 +186,7 @@ def test_a_failed_device_waits_for_open_files_and_health_has_an_error(fleet, mon
     else:
         spare = replace(device(3), id=device(9).id, path="/spare")
         fleet.pool.store(devices.device_key(spare.id), spare)
-    monkeypatch.setattr(device_evacuation, "OPEN_FILES_EVERY_S", 0.0)
+    monkeypatch.setattr(moves, "OPEN_FILES_EVERY_S", 0.0)
     fleet.rounds(1)
     assert fleet.moved == ["v"] and (3 in fleet.peers_of()) == (way_out == "same peer")
 

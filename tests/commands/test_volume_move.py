@@ -14,7 +14,7 @@ from gd2raft.core.monitoring.pool import recovery_advice
 from gd2raft.core.monitoring.report import expected
 from gd2raft.core.monitoring.volumes.codes import HEAL_PENDING
 from gd2raft.core.storage import devices, volume_moves
-from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.controllers.device_evacuation.controller import Evacuation
 from gd2raft.features.drain import health
 from gd2raft.features.drain.move_status import MoveStatus, status_of
 

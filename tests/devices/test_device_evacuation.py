@@ -28,8 +28,8 @@ from gd2raft.core.plan import Refused, delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.daemon.controllers import device_evacuation
-from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
+from gd2raft.daemon.controllers.device_evacuation.controller import Evacuation
+from gd2raft.daemon.controllers.device_evacuation.refills import is_whole
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.queries.kind import Answered
 
@@ -116,7 +116,7 @@ class World:
 
 def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.MonkeyPatch], None]:
     def run(monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(device_evacuation, "EVERY_S", 0.01)
+        monkeypatch.setattr("gd2raft.daemon.controllers.device_evacuation.controller.EVERY_S", 0.01)
 
         async def body() -> None:
             world = World()

@@ -22,7 +22,7 @@ from gd2raft.core.monitoring.volumes import checks as volumes
 from gd2raft.core.restored_bricks import restored_copies
 from gd2raft.core.restored_bricks.generations import Generation, Rollback
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.daemon.controllers.device_evacuation import refills
 from gd2raft.daemon.registry import registry
 from gd2raft.features.check import records as checks
 from gd2raft.features.snapshot import admission, records
@@ -159,7 +159,7 @@ async def decisions(kind: str, state: str) -> tuple[str, str]:
     found = {
         "stop": not any(availability.shortages(volume, copies_of(faults), {"a"})),
         "remove": not need.behind,
-        "filled": device_evacuation.is_whole(volume.subvols[0], "b", faults),
+        "filled": refills.is_whole(volume.subvols[0], "b", faults),
         "snapshot": not down,
         "forced": down and records.is_complete(volume, down, stale),
     }

@@ -1,6 +1,6 @@
 """Says which bricks leave failed devices, in which order, and what the pool's state makes them await.
 
-daemon/controllers/device_evacuation.py carries the moves out. Before each one, the bricks themselves
+daemon/controllers/device_evacuation/ carries the moves out. Before each one, the bricks themselves
 are asked too (gluster/spare_copies.py), because the stored conditions lag behind.
 """
 

@@ -41,7 +41,7 @@ from gd2raft.daemon.controllers import (
     self_heal,
     stale_volfiles,
 )
-from gd2raft.daemon.controllers.device_evacuation import Evacuation
+from gd2raft.daemon.controllers.device_evacuation.controller import Evacuation
 from gd2raft.daemon.controllers.restored_bricks import (
     later_brick_lists,
     old_files,

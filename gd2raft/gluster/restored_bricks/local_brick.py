@@ -222,7 +222,8 @@ class LocalBrick:
 
     def judge(self, stamp: Stamp, *, heard: bool) -> None:
         """Decide from this peer's memory and the pool's record whether the brick was rolled back."""
-        memory, suspect = self.memory, restored_copies.find(self._context.view(), self.brick)
+        memory = self.memory
+        suspect = restored_copies.find(self._context.view(), self.brick)
         known = suspect.rollback if suspect else None
         if known is not None and known.owner and not known.held:
             known = None  # Exchanged directories have lost nothing.

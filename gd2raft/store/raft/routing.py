@@ -170,7 +170,8 @@ class Routing:
             self._changed.pop(waiter, None)
 
     def wake(self) -> None:
-        changed, self._changed = self._changed, {}
+        changed = self._changed
+        self._changed = {}
         for waiter in changed:
             if not waiter.done():
                 waiter.set_result(None)
