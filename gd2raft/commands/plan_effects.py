@@ -58,10 +58,15 @@ def effects_of(view: model.View, plan: Plan) -> list[Effect]:
 
 
 def _of_pool_clients(view: model.View, change: Change) -> Iterator[OptionsChanged]:
-    """An entry that leaves the pool's list of clients leaves the auth.allow of its volumes."""
+    """An entry that leaves the pool's list of clients leaves the auth.allow of its volumes.
+
+    Without `*`, the daemons also begin to apply each volume's own list to requests for its volfile.
+    """
     remaining = client_lists.of_cluster(msgspec.convert(change.record, model.Cluster))
-    if not set(client_lists.of_pool(view)) <= set(remaining):
-        for volume in filter(client_lists.follows_pool, view.volumes()):
+    removed = set(client_lists.of_pool(view)) - set(remaining)
+    for volume in view.volumes() if removed else ():
+        is_screened_now = client_lists.EVERYBODY in removed and ALLOW in volume.options
+        if client_lists.follows_pool(volume) or is_screened_now:
             yield OptionsChanged(volume, volume, frozenset({ALLOW}))
 
 

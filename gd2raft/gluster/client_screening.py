@@ -57,9 +57,6 @@ class ClientScreening:
             if not client_lists.is_closed(view) and await self._admits(volume, others):
                 return True  # It may reach the bricks over another network, as under glusterd.
             self._note(volume, address, "other-peer")
-            # A running mount that has moved here would exit with a volfile without the password.
-            if not client_lists.uses_tls(volume):
-                return False
         else:
             self._note(volume, address, "volfile")
         return not client_lists.is_closed(view)

@@ -119,6 +119,7 @@ class Reconciler(Worker):
         self._former = FormerConnections(workdir, self._bricks_listen, self._reconfigure)
         self.volfiles = VolfileServer(
             membership=membership,
+            bind_address=bind_address,
             workdir=workdir,
             processes=processes,
             features=features,

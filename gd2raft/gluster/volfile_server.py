@@ -22,6 +22,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.copies.heal_sets import healed_on
 from gd2raft.core.options import heal_tuning
+from gd2raft.core.options.client_addresses import LOOPBACK
 from gd2raft.core.options.option_values import truth
 from gd2raft.core.security import client_lists, exposure, peer_access, removed_acls, whole_mounts
 from gd2raft.core.security.secret_options import shown_options
@@ -64,6 +65,8 @@ CERTIFICATES = re.compile(rf"{volume_tls.DIRECTORY}/([0-9a-f]+)/")
 """Matches the certificate directory in the volfile of a process that uses TLS."""
 REFUSED = GetspecReply("", op_errno=errno.ENOENT)
 """A stranger cannot tell this from an unknown volume. A running mount keeps the graph that it has."""
+SENT_ON = msgspec.structs.replace(REFUSED, hangs_up=True)
+"""A peer's mount that has moved here must find its own daemon, or it would miss changes of bricks."""
 
 log = structlog.get_logger("gluster")
 
@@ -75,6 +78,7 @@ class VolfileServer:
         self,
         *,
         membership: Membership,
+        bind_address: str,
         workdir: Path,
         processes: ProcessManager,
         features: FeatureServices,
@@ -86,6 +90,7 @@ class VolfileServer:
         may_mean: MayMean,
     ) -> None:
         self._membership = membership
+        self._bind_address = bind_address
         self._workdir = workdir
         self._processes = processes
         self._features = features
@@ -175,8 +180,9 @@ class VolfileServer:
         volume = self._membership.view().volume(name)
         if volume is None:
             return None
-        # These mounts are short-lived, and ask for distribute by its plain name.
-        plain = msgspec.structs.replace(volume, graph_number=0)
+        # These mounts are short-lived, and ask for distribute by its plain name. They only look
+        # names up, which needs no client locks, and can hang with them.
+        plain = msgspec.structs.replace(volume, graph_number=0, client_locks=False)
         spec = partial_graphs.graph_below(self.client_volfile(plain), top)
         return GetspecReply(spec, {}, key) if spec else None
 
@@ -185,11 +191,15 @@ class VolfileServer:
         if volume is None:
             return None
         if not await self.screening.serves(volume, request.connection):
-            return REFUSED
+            return SENT_ON if self._is_of_other_peer(request.connection) else REFUSED
         # The volume may have changed while host names were being resolved.
         if (volume := self._membership.view().volume(volume.name)) is None:
             return None
         return self._client_reply(request, volume, self._describer())
+
+    def _is_of_other_peer(self, connection: ConnectionInfo) -> bool:
+        peers = self._membership.view().find_peers(connection.peer_host)
+        return any(peer.id != self._membership.peer_id for peer in peers)
 
     def _client_reply(
         self, request: GetspecRequest, volume: model.Volume, describer: Describer
@@ -214,15 +224,15 @@ class VolfileServer:
         if request.connection.program not in ADMINISTRATION_TOOLS:
             seen = self._switching.for_mount(seen, request.connection.id)
         spec = gd2volgen.client_volfile(describer.describe(seen), trusted) + _emptied_bricks(volume)
-        if trusted and self._must_stay(volume, request.connection):
-            # Only this daemon supplies the mount's credentials, so the mount must not fail over.
-            return GetspecReply(spec, {}, subject)
         servers = self._servers(volume, request)
         return GetspecReply(
             spec, {"cluster.brick-vol-servers": servers} if servers else {}, subject
         )
 
     def _must_stay(self, volume: model.Volume, connection: ConnectionInfo) -> bool:
+        """Return whether only this daemon can supply the credentials that a caller needs."""
+        if not connection.is_local:
+            return False
         if volume.tls or is_for_peers_only(volume.name):
             return True
         # From a loopback address it reaches only the daemons of this machine, which know its user.
@@ -308,6 +318,8 @@ class VolfileServer:
         connection = request.connection
         if connection.is_unix:
             return ""
+        if self._must_stay(volume, connection):
+            return self._way_back(request)
         stays_local = is_loopback(connection.peer_host)
         view, online = self._membership.view(), self._membership.online()
         owners = [p for p in volume.peer_ids() if p in online]
@@ -320,7 +332,20 @@ class VolfileServer:
             host = view.advertised_host(peer.id, chosen.get(peer.id) or model.host_of(own))
             if is_loopback(host) or not stays_local:
                 listed += f"{caller_version.backup_server(request, host, port_of(own))} "
+        if stays_local and connection.is_local and not listed:
+            return self._way_back(request)
         return listed
+
+    def _way_back(self, request: GetspecRequest) -> str:
+        """Name this daemon again, so that it follows the mount's own backup-volfile-servers.
+
+        A client ignores a server that it has already, so prefer an address that people rarely type.
+        """
+        connection = request.connection
+        host = connection.local_address
+        if self._bind_address in ("", "0.0.0.0") and ":" not in host:
+            host = LOOPBACK
+        return f"{caller_version.backup_server(request, host, connection.local_port)} "
 
     def _describer(self) -> Describer:
         return Describer(self._membership.view(), self._membership.peer_id, str(self._workdir))

@@ -70,13 +70,15 @@ class GetspecReply(msgspec.Struct, frozen=True):
     """A volfile, or the reason for refusing it.
 
     `group` is the name by which `SunRpcServer.refresh` selects the connection. It defaults to the
-    key. A nonzero `op_errno` is the reason why this caller gets no volfile.
+    key. A nonzero `op_errno` is the reason why this caller gets no volfile. With `hangs_up`, the
+    connection ends after that refusal, so that a running mount tries its next server.
     """
 
     spec: str
     xdata: Mapping[str, str] = {}
     group: str = ""
     op_errno: int = 0
+    hangs_up: bool = False
 
 
 class ClientInfo(msgspec.Struct, frozen=True):

@@ -64,6 +64,7 @@ class Connection:
         self.dropped: set[str] = set()
         """The volfiles of detached members. Sending one would attach its member again."""
         self.unconfirmed = False  # Notified of a change, and not yet known to have applied it.
+        self.is_dismissed = False  # It ends after the present reply.
         self.of_root = of_root
         """Whether the client runs on this machine, as root or as this daemon's user."""
         self._reader = reader

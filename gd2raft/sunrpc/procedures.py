@@ -181,6 +181,7 @@ class Procedures:
         if reply.op_errno == errno.ENOTSUP:
             self.recent.note_too_old(info.peer_host, reply.group, time.time())
         if reply.op_errno:
+            connection.is_dismissed = reply.hangs_up
             return m.getspec_refused(reply.op_errno)
         watch.group, watch.given = reply.group or args.key, spec_hash(reply)
         self.recent.note_served(info.peer_host, watch.group)

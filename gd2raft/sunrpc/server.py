@@ -190,6 +190,8 @@ class SunRpcServer:
                     return
                 connection.send(reply)
             await connection.drain()
+            if connection.is_dismissed:
+                return
 
     async def _forget(self, connection: Connection) -> None:
         del self._connections[connection.info.id]

@@ -133,6 +133,34 @@ def test_the_warning_admits_every_address_in_use_and_no_peer_that_has_the_passwo
     assert "`gd2 cluster set rest.plain-http local rest.metrics token`" in finding.advice
 
 
+@pytest.mark.parametrize(
+    ("address", "rekeys", "is_mounted", "is_needed"),
+    [
+        ("127.0.0.1", 0, True, False),
+        ("127.0.0.1", 1, True, True),
+        ("10.0.0.1", 0, True, True),
+        ("10.0.0.1", 1, False, False),
+    ],
+    ids=["localhost", "older password", "may have moved here", "a service"],
+)
+def test_the_warning_admits_a_peer_whose_mount_may_lack_the_password(
+    older: Pool, address: str, rekeys: int, is_mounted: bool, is_needed: bool
+) -> None:
+    older.store(model.volume_key("v"), replace(volume(older), rekeys=rekeys))
+    holders = [Holder("v", address, 100000, 1.0, has_password=True)]
+    seen = [BrickClient("10.0.0.1", 100000)] * is_mounted
+    found = client_reports.addresses_in_use(
+        older.view(), {peer_id(1): Report(holders, {"v": seen})}
+    )
+    assert found == ["10.0.0.1"] * is_needed
+
+
+def test_the_warning_adds_to_a_volumes_own_list_whoever_fetches_its_volfile(older: Pool) -> None:
+    older.store(model.volume_key("v"), replace(volume(older), options={"auth.allow": OTHER}))
+    (finding,) = run_checks(CHECKS, older.view(), client_reports=reports())
+    assert finding.command == f"gd2 client allow 10.0.0.2 {CLIENT} volume v"
+
+
 def test_a_refusal_is_shown_until_its_command_has_run(pool: Pool) -> None:
     pool.do("volume-client-allow", None, volume="v", addresses=[OTHER])
     refused = {peer_id(1): Report(refusals=[Refusal("v", CLIENT, "bricks", 1.0)])}

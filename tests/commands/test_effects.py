@@ -26,8 +26,10 @@ from gd2raft.core.restored_bricks.generations import left_behind, rewritten
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.transactions.plan_preview import preview
 from gd2raft.core.volumes import jobs, known_damage
+from gd2raft.daemon.admission import volume_remarks
 from gd2raft.daemon.registry import Registry, registry
 from gd2raft.extension.feature import Feature
+from gd2raft.extension.rule import Rule
 from gd2raft.features.check import records as checks
 from gd2raft.features.kept import records as kept
 from gd2raft.gluster.rebalance import results
@@ -160,6 +162,19 @@ def test_a_new_command_gets_the_guards_of_its_effects_without_naming_them() -> N
     with pytest.raises(Refused, match="cannot be migrated safely") as raised:
         commands["migrate"].plan(pool.view(), Shuffle(), pool.ids())
     assert "accept-loss" not in raised.value.hint
+
+
+def test_a_rule_of_any_module_of_the_core_amends_plans(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object) -> Plan:
+        raise Refused("the brick is precious")
+
+    rule = Rule(effect=BricksGivenUp, summary="", amend=refuse)
+    monkeypatch.setattr(volume_remarks, "RULES", (*volume_remarks.RULES, rule))
+    swap = Command(name="swap", request=Shuffle, plan=plan_swap, route=Route("POST", "/v1/swap"))
+    features = [*registry().features.values(), Feature(name="own", commands=[swap])]
+    pool = started(6, replica=3)
+    with pytest.raises(Refused, match="precious"):
+        Registry(features).commands["swap"].plan(pool.view(), Shuffle(), pool.ids())
 
 
 def test_no_job_moves_files_off_a_set_with_known_damage() -> None:

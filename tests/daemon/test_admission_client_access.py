@@ -1,22 +1,26 @@
 """A change of options is the harm `mounts` if the bricks would refuse a connected client."""
 
+import contextlib
 from unittest.mock import AsyncMock
 
 import msgspec
 import pytest
+from pool_kit import peer_id
 from shapes_kit import Initiator, shaped
 
 from gd2raft.core import model
 from gd2raft.core.guards.consent import NeedsConsent
 from gd2raft.core.monitoring.network.reachability import VolumeClients
 from gd2raft.core.plan import Plan, put
+from gd2raft.core.pool import new_pool
+from gd2raft.core.security import client_lists
 from gd2raft.daemon.admission import client_access
 from gd2raft.gluster.evidence.mounts import Connection
 from gd2raft.peers.names import LookupFailed
 
 pytestmark = pytest.mark.fast
 ALLOW, REJECT, SSL_ALLOW = "auth.allow", "auth.reject", "auth.ssl-allow"
-APP = "192.0.2.7"
+APP, APP_ELSEWHERE, PEER = "192.0.2.7", "198.51.100.7", "10.0.0.1"
 UNRELATED = {"performance.io-thread-count": "8"}
 LOCKED_OUT = {ALLOW: "192.0.3.*", "server.dynamic-auth": "off"}
 TLS = {"server.ssl": "on", SSL_ALLOW: "a,b"}
@@ -125,3 +129,60 @@ def test_the_holders_of_the_volfile_count_if_no_brick_answers(monkeypatch, state
 @pytest.mark.parametrize("state", [model.VolumeState.CREATED, model.VolumeState.STOPPED])
 def test_a_volume_that_is_not_in_use_is_restricted_freely(monkeypatch, state):
     assert not any(check(monkeypatch, {}, {ALLOW: APP}, None, state=state))
+
+
+def check_in_closed_pool(monkeypatch, *, entries, later, report, client, **fields):
+    """Change the pool's list from `entries` to `later`, while the first peer reports a mount."""
+    connections = {Connection(client, 49151, 100000)}
+    monkeypatch.setattr(client_access, "mounted", AsyncMock(return_value=connections))
+    network = AsyncMock()
+    network.reports.return_value = {peer_id(1): report}
+    initiator = Initiator([client_access.ClientAccess(Names(), network).rule()], {})
+    initiator.online = frozenset
+    cluster = new_pool.records("pool", model.OP_VERSION)[model.CLUSTER]
+    initiator.pool.store(model.CLUSTER, client_lists.with_list(cluster, entries))
+    initiator.pool.store(model.volume_key("v"), msgspec.structs.replace(shaped(), **fields))
+    change = put(initiator.view(), model.CLUSTER, client_lists.with_list(cluster, later))
+    return initiator.check(Plan(changes=(change,)))
+
+
+@pytest.mark.parametrize(
+    ("entry", "holder", "rekeys", "is_ended"),
+    [
+        (PEER, "127.0.0.1", 0, False),
+        (PEER, "127.0.0.1", 1, True),
+        (PEER, PEER, 0, True),
+        ("*", PEER, 0, True),
+        (APP, PEER, 1, False),
+    ],
+    ids=["localhost", "older password", "may have moved here", "closing", "never listed"],
+)
+def test_a_mount_on_a_peer_may_depend_on_its_entry_unless_it_surely_has_the_password(
+    monkeypatch, entry, holder, rekeys, is_ended
+):
+    report = VolumeClients(mounted=frozenset({holder}))
+    refusal = pytest.raises(NeedsConsent, match=f"refuse the mounts on {PEER} ")
+    with refusal if is_ended else contextlib.nullcontext():
+        check_in_closed_pool(
+            monkeypatch, entries=[entry], later=[], report=report, client=PEER, rekeys=rekeys
+        )
+
+
+@pytest.mark.parametrize(
+    ("entries", "later", "options", "is_stranded"),
+    [
+        (["*"], [], {ALLOW: APP}, True),
+        (["*"], [], {ALLOW: f"{APP},{APP_ELSEWHERE}"}, False),
+        ([APP, APP_ELSEWHERE], [APP], {}, True),
+        ([APP, "192.0.3.1"], [APP], {}, False),
+    ],
+)
+def test_the_address_that_only_fetches_the_volfile_is_in_use_too(
+    monkeypatch, entries, later, options, is_stranded
+):
+    report = VolumeClients(without_password=frozenset({APP_ELSEWHERE}))
+    refusal = pytest.raises(NeedsConsent, match=f"on {APP_ELSEWHERE} would get no more volfiles")
+    with refusal if is_stranded else contextlib.nullcontext():
+        check_in_closed_pool(
+            monkeypatch, entries=entries, later=later, report=report, client=APP, options=options
+        )

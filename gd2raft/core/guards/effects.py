@@ -130,7 +130,8 @@ class OptionsChanged(msgspec.Struct, frozen=True):
     """A volume's options change, or a new volume gets its first ones.
 
     `volume` is None for a new volume. `names` holds the options that are set, changed or removed,
-    and auth.allow if the pool's list of clients applies to the volume and loses an entry.
+    and auth.allow if the pool's list of clients applies to the volume and loses an entry, or if
+    the pool is being closed.
     `with_contents` means that they come with the files of a snapshot or of another volume.
     """
 

@@ -94,6 +94,11 @@ def admits(view: model.View, volume: model.Volume, addresses: Collection[str]) -
     return any(_may_admit(allow, address) for address in addresses)
 
 
+def gets_volfile(view: model.View, volume: model.Volume, address: str) -> bool:
+    """Return whether the daemons may serve the volume's volfile to another machine."""
+    return not is_closed(view) or admits(view, volume, [address])
+
+
 def deciding_names(view: model.View, volume: model.Volume, addresses: Collection[str]) -> list[str]:
     """Return the host names of which one must resolve to the client, if no other entry admits it."""
     if not admits(view, volume, addresses) or (uses_tls(volume) and SSL_ALLOW in volume.options):

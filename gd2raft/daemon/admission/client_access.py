@@ -5,8 +5,11 @@ in its lists for that. A mount that is then refused exits, and does not return w
 corrected. With server.dynamic-auth off, that happens at its next connection or graph instead.
 
 The bricks know their clients. If the volume is stopped or no brick answers, the clients that hold
-its volfile stand in for them, as they always do for its snapshots. A mount that has its volfile from the daemon on its own machine has
+its volfile stand in for them, as they always do for its snapshots. Root's mount on a peer can have
 the volume's password, which overrides only the lists of admitted clients.
+
+A closed pool also withholds the volfile from an address that is not listed. Such a mount would miss
+later changes of bricks, and lose writes.
 """
 
 import asyncio
@@ -29,7 +32,7 @@ from gd2raft.core.options.client_addresses import (
 from gd2raft.core.options.option_values import truth
 from gd2raft.core.options.options import goes_into_volfiles
 from gd2raft.core.options.own_bricks import rejected_peers
-from gd2raft.core.security import client_lists
+from gd2raft.core.security import client_lists, exposure
 from gd2raft.core.wording import listed
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.rule import Caller, Rule
@@ -85,9 +88,13 @@ class ClientAccess:
         # Unless the bricks check a client now, one that is already locked out loses nothing.
         is_checked_now = connected is not None and _is_on(after, DYNAMIC_AUTH)
         trusted = _with_password(context.view(), reports)
+        doubted = _may_lack_password(context.view(), before, reports)
         ended = set()
         for client in clients:
             has_password = client.host in trusted or is_loopback(client.host)
+            if has_password and client.host in doubted:
+                # The password is proven only if nothing else admits the mount.
+                has_password = _is_refused(before, before, client, addresses, has_password=False)
             was_refused, is_refused = (
                 _is_refused(before, each, client, addresses, has_password=has_password)
                 for each in (before, after)
@@ -99,6 +106,8 @@ class ClientAccess:
             found.append(_harm(after, sorted(ended), problems))
         elif is_running and connected is None:
             found += _without_answer(before, after)
+        if stranded := _without_volfile(context.view(), caller.later, effect, reports) - ended:
+            found.append(_harm_of_stranding(after, sorted(stranded)))
         return found
 
     async def _resolve(self, volume: model.Volume) -> tuple[Addresses, list[str]]:
@@ -165,6 +174,37 @@ def _with_password(view: model.View, reports: Mapping[str, VolumeClients]) -> se
         addresses = set(map(canonical, hosts_of(peer)))
         if addresses.isdisjoint(lacking):
             found |= addresses
+    return found
+
+
+def _may_lack_password(
+    view: model.View, volume: model.Volume, reports: Mapping[str, VolumeClients]
+) -> set[str]:
+    """Return the addresses of the peers whose own daemon serves a mount of unknown credentials."""
+    found: set[str] = set()
+    for peer in filter(None, map(view.peer, reports)):
+        addresses = set(map(canonical, hosts_of(peer)))
+        report = reports[peer.id]
+        for host in report.mounted | (report.served or frozenset()):
+            is_own = not host or is_loopback(host) or canonical(host) in addresses
+            if is_own and not exposure.surely_has_password(volume, host):
+                found |= {address for address in addresses if not is_loopback(address)}
+    return found
+
+
+def _without_volfile(
+    now: model.View, later: model.View, effect: OptionsChanged, reports: Mapping[str, VolumeClients]
+) -> set[str]:
+    """Return the addresses of other machines to which the daemons would stop serving the volfile."""
+    assert effect.volume is not None
+    found = set()
+    for peer_id, report in reports.items():
+        for host in report.without_password:
+            if is_loopback(host) or any(peer.id == peer_id for peer in now.find_peers(host)):
+                continue
+            is_served = client_lists.gets_volfile(now, effect.volume, host)
+            if is_served and not client_lists.gets_volfile(later, effect.after, host):
+                found.add(canonical(host))
     return found
 
 
@@ -248,4 +288,13 @@ def _harm(volume: model.Volume, hosts: list[str], problems: list[str]) -> Harm:
     if problems:
         text += f" ({problems[0]})"
         advice = f"make the names in the volume's lists resolve, {advice}"
+    return Harm(text, advice, Kind.MOUNTS, subjects=tuple(hosts))
+
+
+def _harm_of_stranding(volume: model.Volume, hosts: list[str]) -> Harm:
+    text = (
+        f"the mounts on {listed(hosts, SHOWN_MAX)} would get no more volfiles of volume "
+        f"{volume.name}, so they would miss changes of its bricks and then lose writes"
+    )
+    advice = "keep admitting these addresses, or unmount the volume there first"
     return Harm(text, advice, Kind.MOUNTS, subjects=tuple(hosts))

@@ -14,6 +14,7 @@ from gd2raft.core.monitoring.clients.client_reports import (
     is_peer,
     refusals,
     remedy,
+    unlisted_holders,
 )
 from gd2raft.core.monitoring.clients.codes import CLIENT_REFUSED, POOL_OPEN
 from gd2raft.core.monitoring.feature_checks import HealthCheck
@@ -59,6 +60,9 @@ def _open_pool(view: model.View, reports: Reports, is_complete: bool) -> Iterato
         stored = client_lists.of_pool(view)[1:]
         lacking = [a for a in addresses_in_use(view, reports) if not client_lists.lists(stored, a)]
         commands += [shlex.join(["gd2", "client", "allow", *lacking])] if lacking else []
+        for volume, addresses in unlisted_holders(view, reports).items():
+            commands.append(shlex.join(["gd2", "client", "allow", *addresses, "volume", volume]))
+            lacking += [address for address in addresses if address not in lacking]
         commands.append("gd2 client remove '*'")
         advice.append(_about_mounts(view, commands, lacking, is_complete))
     set_by_hand = view.global_options()
@@ -86,7 +90,8 @@ def _open_pool(view: model.View, reports: Reports, is_complete: bool) -> Iterato
 def _about_mounts(
     view: model.View, commands: Sequence[str], lacking: Sequence[str], is_complete: bool
 ) -> str:
-    text = f"Admit the addresses that are in use with `{commands[0]}`. " if lacking else ""
+    admitting = " and ".join(f"`{command}`" for command in commands[:-1])
+    text = f"Admit the addresses that are in use with {admitting}. " if lacking else ""
     if peers := [address for address in lacking if is_peer(view, address)]:
         text += (
             f"The entries for the peers {listed(peers, NAMED_MAX)} admit all of their users, so "

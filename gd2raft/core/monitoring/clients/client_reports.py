@@ -6,7 +6,7 @@ another source address for the bricks than for the daemon, so both kinds of addr
 
 import shlex
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -14,8 +14,9 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.glusterd import takeover
+from gd2raft.core.options.client_addresses import ALLOW
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.security import client_lists
+from gd2raft.core.security import client_lists, exposure
 from gd2raft.core.volumes import mount_lines
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 
@@ -120,28 +121,53 @@ def _machine(view: model.View, address: str, seen_by: str) -> str:
 def addresses_in_use(view: model.View, reports: Reports) -> list[str]:
     """Return the addresses that the pool's list must have, so that no mount ends.
 
-    A peer needs an entry only for a mount without the password. Bricks may see that mount at any of
-    the peer's addresses.
+    A peer needs an entry only for a mount that may lack the password. Bricks may see that mount at
+    any of the peer's addresses.
     """
-
-    def counts(name: str) -> bool:
-        volume = view.volume(name)
-        return volume is not None and client_lists.follows_pool(volume)
-
     found = set()
-    without_password = set()
+    doubted: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for peer_id, holder, volume in _holders(view, reports):
+        if not client_lists.follows_pool(volume):
+            continue
+        if not holder.has_password:
+            found.add(holder.address)
+        elif exposure.surely_has_password(volume, holder.address):
+            continue
+        # This may be a service, so its address counts only if a brick sees a mount on its machine.
+        addresses = doubted[volume.name, _machine(view, holder.address, peer_id)]
+        if not is_loopback(holder.address):
+            addresses.add(holder.address)
+    for peer_id, report in reports.items():
+        for volume in filter(None, map(view.volume, report.at_bricks)):
+            if not client_lists.follows_pool(volume):
+                continue
+            for client in report.at_bricks[volume.name]:
+                mount = volume.name, _machine(view, client.address, peer_id)
+                if mount in doubted or not is_peer(view, client.address):
+                    found |= {client.address, *doubted.get(mount, ())}
+    return sorted(found - {""})
+
+
+def unlisted_holders(view: model.View, reports: Reports) -> dict[str, list[str]]:
+    """Return the addresses that a volume's own list lacks, although they fetch its volfile.
+
+    An open pool serves them. They reach the bricks from another address, or with the password.
+    """
+    found: dict[str, set[str]] = defaultdict(set)
+    for peer_id, holder, volume in _holders(view, reports):
+        is_remote = _machine(view, holder.address, peer_id) != view.host(peer_id)
+        has_own_list = ALLOW in volume.options
+        if is_remote and has_own_list and not client_lists.admits(view, volume, [holder.address]):
+            found[volume.name].add(holder.address)
+    return {name: sorted(found[name]) for name in sorted(found)}
+
+
+def _holders(view: model.View, reports: Reports) -> Iterator[tuple[str, Holder, model.Volume]]:
+    """Yield each holder of a volfile, after the id of the peer that serves it."""
     for peer_id, report in reports.items():
         for holder in report.holders:
-            if counts(holder.volume) and not holder.has_password:
-                without_password.add(_machine(view, holder.address, peer_id))
-                found.add(holder.address)
-    for peer_id, report in reports.items():
-        for name in filter(counts, report.at_bricks):
-            for client in report.at_bricks[name]:
-                machine = _machine(view, client.address, peer_id)
-                if machine in without_password or not is_peer(view, client.address):
-                    found.add(client.address)
-    return sorted(found - {""})
+            if (volume := view.volume(holder.volume)) is not None:
+                yield peer_id, holder, volume
 
 
 def is_peer(view: model.View, address: str) -> bool:
@@ -164,7 +190,8 @@ def remedy(view: model.View, refusal: Refusal) -> tuple[str, str]:
     volume = view.volume(refusal.volume)
     if refusal.reason == "other-peer":
         why = (
-            "it is a peer and used another peer as its server, so mount there through its own name"
+            "it is a peer and used another peer as its server. If its mount has failed, or "
+            "`gd2 client list` shows no server for it, mount it again from localhost"
         )
         return why, mount_lines.peer_command(volume) if volume else ""
     own_list = (
