@@ -67,9 +67,8 @@ def plan_commit(view: View, request: RemoveBrickCommit, ids: Ids) -> Plan:
         subvols=left,
         options=shrink.options_for(volume, left[0].type.value),
         capacity=max(0, volume.capacity - sizing.bytes_of(volume.subvols) + sizing.bytes_of(left)),
+        client_locks=False,
     )
-    if not careful_migration.has_single_bricks(smaller):
-        smaller = msgspec.structs.replace(smaller, client_locks=False)
     option_checks.check_reshaped(smaller)
     ends = job is not None and bool(shrink.pending(volume))
     return Plan(

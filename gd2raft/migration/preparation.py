@@ -231,8 +231,15 @@ class Preparation:
             if name_hash in layout[set_index]:
                 continue
             name = Name(directory.gfid, entry.name)
-            with contextlib.suppress(Postponed, Rejected):
+            try:
                 (status,) = self._volume.gather([first_bricks[set_index].status(*name)])
+            except Rejected as error:
+                # GlusterFS 10 repeats the lookup of a misplaced file without a gfid for ever, unless
+                # another replica has the gfid. Its own process skips such a file too.
+                if error.errno == errno.ENODATA and len(sets[set_index].bricks) == 1:
+                    continue
+                status = None
+            with contextlib.suppress(Postponed, Rejected):
                 if status and is_link(status):
                     for hashed_set, hashes in zip(sets, layout, strict=True):
                         if name_hash in hashes:

@@ -117,30 +117,26 @@ def test_our_mover_goes_first_only_where_it_may(pool: Pool, options, careful, ha
     assert not careful_migration.too_late(pool.view(), "v")
 
 
-def test_a_volume_without_redundancy_gets_its_locks_when_it_grows(pool: Pool) -> None:
-    started(pool, *bricks(1, 2))
-    pool.do("volume-set", volume="v", options={CAREFUL: "on"})
-    assert not now(pool).client_locks
-    pool.do("volume-expand", volume="v", bricks=bricks(3))
-    assert now(pool).client_locks
-    pool.do("remove-brick-commit", volume="v", bricks=bricks(3), force=True)
-    assert now(pool).client_locks
-    pool.do("remove-brick-commit", volume="v", bricks=bricks(2), force=True)
-    assert not now(pool).client_locks, "no file can move in a volume with one brick"
-
-
 @pytest.mark.parametrize(
-    ("options", "more"),
-    [({CAREFUL: "off"}, {}), ({"features.worm": "on"}, {}), ({CAREFUL: "on"}, {"replica": 2})],
+    ("command", "fields"),
+    [
+        ("volume-expand", {"bricks": bricks(4)}),
+        ("remove-brick-commit", {"bricks": bricks(3), "force": True}),
+    ],
 )
-def test_no_other_volume_pays_for_those_locks(pool: Pool, options, more) -> None:
+def test_the_locks_last_from_a_job_until_the_bricks_change(pool: Pool, command, fields) -> None:
     started(pool, *bricks(1, 2))
-    pool.do("volume-set", volume="v", options=options)
-    pool.do("volume-expand", volume="v", bricks=bricks(3, 4), **more)
+    pool.do("volume-expand", volume="v", bricks=bricks(3))
+    assert not now(pool).client_locks
+    pool.do("rebalance-start", volume="v")
+    pool.do("volume-refresh-layouts", volume="v")
+    assert now(pool).client_locks
+    ended(pool)
+    pool.do(command, volume="v", **fields)
     assert not now(pool).client_locks
 
 
-def test_a_volume_that_has_never_grown_gets_its_locks_with_its_layouts(pool: Pool) -> None:
+def test_a_volume_without_redundancy_gets_its_locks_with_its_layouts(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     pool.do("rebalance-start", volume="v", option="fix-layout")
     ended(pool)

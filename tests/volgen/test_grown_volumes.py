@@ -151,8 +151,6 @@ def made(pool: Pool, name: str, texts: list[str], **fields: Any) -> None:
     golden = json.loads((GOLDEN / name / "volume.json").read_text())
     known = {key: golden[key] for key in ("id", "username", "password")}
     known["safe_defaults"] = False  # glusterd made the golden volume.
-    if volume.kind == "distribute":  # The careful mover needs another graph (test_client_locks.py).
-        known["options"] = volume.options | {"user.careful-migration": "off"}
     pool.store(model.volume_key(name), msgspec.structs.replace(volume, **known))
     done(pool, "volume-start", volume=name)
 
