@@ -119,7 +119,7 @@ def differ(readings: Readings, one: Member, other: Member, fragments: int) -> bo
         # but a client that dies does not raise the version. Each write does record its time.
         current = readings[other].entry
         if current is not None and one.records_times and own.recorded and current.recorded:
-            return own.modified != current.modified
+            return own.write_time_ns != current.write_time_ns
         return DIRTY in own.marks
     return not are_equal(readings[one], readings[other])
 
@@ -141,7 +141,8 @@ def fragment_fits(readings: Readings, one: Member, fragments: int) -> bool | Non
         entry = reading.entry
         if member == one or entry is None or entry.versions[DATA] != own.versions[DATA]:
             continue
-        is_stale = member.rolled_back and entry.recorded and entry.modified != own.modified
+        has_other_time = entry.write_time_ns != own.write_time_ns
+        is_stale = member.rolled_back and entry.recorded and has_other_time
         if not is_stale:
             others.append(member)
     if len(others) < fragments:

@@ -13,6 +13,7 @@ content_comparison.py the bytes. Neither performs I/O.
 import itertools
 import posixpath
 import stat
+import struct
 import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
@@ -25,6 +26,8 @@ DIRTY = "dirty"
 """The mark of a change that is in progress or that missed an unnamed brick."""
 CLOCK_TOLERANCE_S = 60.0
 """How far the modification times of two identical copies of a file can be apart."""
+RECORDED = struct.Struct(">8xqq8x")
+"""The nanoseconds of the change time, the modification time, and the seconds of the access time."""
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
@@ -53,13 +56,13 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 class Entry(msgspec.Struct, frozen=True, array_like=True):
     """One brick's copy of a file or directory.
 
-    `size`, `modified` and `version` are set for regular files only. `version` exists only for
+    `size`, `version` and the times are set for regular files only. `version` exists only for
     fragments. `marks` holds the client names that this copy has marked as pending, and DIRTY.
-    `digest` is unused, and keeps the positions of the later fields.
+    `digest` is unused, and keeps the positions of the later fields. Only release 1.4 reads `modified`.
 
     attributes: A digest of the mode, the owner and the extended attributes that all copies share.
     counts: The marks with their counters.
-    recorded: The times of the last change and the last write that clients have recorded on a file.
+    recorded: The times that clients have recorded on a file, in hex and in the format RECORDED.
     written: The time of the last write by the brick's own clock.
     linked: Whether the copy's link in .glusterfs exists, and leads to it.
     versions: The versions of the data and the attributes of any entry on a dispersed brick.
@@ -80,6 +83,14 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
     linked: bool = True
     versions: tuple[int, int] = (0, 0)
     limits: dict[str, str] | None = None
+
+    @property
+    def write_time_ns(self) -> int:
+        """The modification time that clients see."""
+        if not self.recorded:
+            return round(self.written * 1e9)
+        seconds, nanoseconds = RECORDED.unpack(bytes.fromhex(self.recorded))
+        return int(seconds * 10**9 + nanoseconds)
 
     def has_mark(self, name: str, kinds: Iterable[int]) -> bool:
         """Return whether the copy has a mark with this name for one of these kinds of change."""
@@ -274,7 +285,8 @@ def _changes_between(
         has_same_data = bool(a.version) and (a.size, a.versions[DATA]) == (b.size, b.versions[DATA])
         changes.append((METADATA,) if has_same_data else (DATA,))
     tolerance_s = 0.0 if a.recorded and b.recorded else CLOCK_TOLERANCE_S
-    if one.rolled_back and not a.version and abs(a.modified - b.modified) > tolerance_s:
+    apart_s = abs(a.write_time_ns - b.write_time_ns) / 1e9
+    if one.rolled_back and not a.version and apart_s > tolerance_s:
         changes.append((DATA, METADATA))
     return changes
 

@@ -21,7 +21,7 @@ from gd2raft.brick.shared_attributes import RECORDED_TIMES
 from gd2raft.brick.tree import GFID, attribute, gfid_of, hole_end, status_of
 from gd2raft.brick.walker import Directories
 from gd2raft.core.copies.content_comparison import Span
-from gd2raft.core.copies.copy_comparison import Entry, Listing, Reading
+from gd2raft.core.copies.copy_comparison import RECORDED, Entry, Listing, Reading
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.core.volumes.brick_layout import NAME_INDEX, STAMP, handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
@@ -31,9 +31,10 @@ from gd2raft.process.disk_calls import DISKS
 PAGE_ENTRIES_MAX = 2000
 PAGE_PATH_BYTES_MAX = 100_000
 READ_S, DISK_S, IDLE_S = 2.0, 8.0, 60.0
-CTIME_TIMES = struct.Struct(">17x16xQQ")
-"""The modification time in RECORDED_TIMES, which is the same on all current copies."""
-CHANGE_AND_WRITE_TIMES = slice(17, 49)
+RECORDED_PART = slice(17, 17 + RECORDED.size)
+"""The part of RECORDED_TIMES that an entry carries."""
+MODIFIED_OF_1_4 = struct.Struct(">33xQQ")
+"""Release 1.4 takes these two numbers for a time, and would call any other value a difference."""
 
 
 class ListingQuery(msgspec.Struct, frozen=True, kw_only=True):
@@ -207,15 +208,17 @@ def _is_linked(brick: str, gfid: str, status: os.stat_result) -> bool:
 def _with_data(entry: Entry, file: bytes, status: os.stat_result) -> Entry:
     modified = status.st_mtime
     times = attribute(file, RECORDED_TIMES)
+    recorded = ""
     with contextlib.suppress(struct.error):
-        seconds, nanoseconds = CTIME_TIMES.unpack_from(times)
-        modified = seconds + nanoseconds / 1e9
+        whole, fraction = MODIFIED_OF_1_4.unpack_from(times)
+        modified = whole + fraction / 1e9
+        recorded = times[RECORDED_PART].hex()
     version = attribute(file, marks.EC_VERSION).hex()
     return msgspec.structs.replace(
         entry,
         size=status.st_size,
         modified=modified,
         version=version,
-        recorded=times[CHANGE_AND_WRITE_TIMES].hex(),
+        recorded=recorded,
         written=status.st_mtime,
     )
