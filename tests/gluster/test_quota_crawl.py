@@ -17,6 +17,7 @@ from running_controllers import ControllerHost
 from waiting import until
 
 from gd2raft.core import model
+from gd2raft.extension.controller import Key
 from gd2raft.features.quota import crawl as quota_crawl
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.crawl import Crawls
@@ -203,6 +204,39 @@ def test_the_records_of_a_deleted_volume_are_dropped_unless_the_state_may_be_sta
         peer.current = True
         async with peer.daemon():
             await until(lambda: not any(peer.directory.iterdir()))
+
+    run(test)
+
+
+@pytest.mark.parametrize("done", [False, True], ids=["first", "last"])
+def test_a_note_that_is_being_saved_when_its_brick_leaves_is_removed(
+    peer: Peer, monkeypatch: pytest.MonkeyPatch, done: bool
+) -> None:
+    saving, has_left, saved = threading.Event(), threading.Event(), threading.Event()
+    write_note, forget = quota_crawl.write_note, Crawls.forget
+
+    def write_slowly(directory: Path, note: quota_crawl.Note) -> None:
+        if note.done is done:
+            saving.set()
+            has_left.wait(DEADLINE_S)
+        write_note(directory, note)
+        if note.done is done:
+            saved.set()
+
+    def forget_and_tell(crawls: Crawls, key: Key) -> None:
+        forget(crawls, key)
+        has_left.set()
+
+    monkeypatch.setattr(quota_crawl, "write_note", write_slowly)
+    monkeypatch.setattr(Crawls, "forget", forget_and_tell)
+
+    async def test() -> None:
+        async with peer.daemon():
+            await peer.put(volume())
+            await until(saving.is_set)
+            await peer.put(None)
+            await until(saved.is_set)
+            await until(lambda: not any(peer.directory.iterdir()), "the note is gone")
 
     run(test)
 

@@ -1,1 +1,1 @@
-"""Removes what deleted volumes leave on a peer: empty run directories, TLS keys and old logs."""
+"""Removes what deleted volumes leave on a peer: files in run directories, TLS keys, old logs."""

@@ -1,4 +1,4 @@
-"""Finds and removes the run directories, notes, TLS keys and logs that nothing uses."""
+"""Finds and removes the pid files, sockets, notes, TLS keys and logs that nothing uses."""
 
 import asyncio
 import contextlib
@@ -17,6 +17,7 @@ from gd2raft.core.security import volume_authority
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.cleanup import run_directory
 from gd2raft.gluster.hooks import MARKER, VOLS
 from gd2raft.process.command_line import GLUSTER_RUN, brick_log_name
 
@@ -25,30 +26,52 @@ LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
 """A log, or one of its rotated copies."""
 
 
+class _Pause:
+    """The time until the next pass. It grows while a process that should exit keeps running."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        self._retry_s = SETTLE_S
+
+    def after_pass(self, *, met_process: bool) -> float:
+        self._retry_s = min(2 * self._retry_s, LOOK_S) if met_process else SETTLE_S
+        return self._retry_s if met_process else LOOK_S
+
+
 async def sweep(context: FeatureContext) -> float:
     await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
-    _remove_run_directories(context)
+    met_process = _sweep_run_directories(context)
     await remove_notes(context.state_dir, context.view, context.peer_id)
     await remove_former_certificates(context.state_dir, context.view)
     if await _unused_logs(context, time.time()):
         now = await context.instance(expiry.Clock).trusted_now()
         old = await _unused_logs(context, now) if now else []
         await expiry.record(context, "logs of former bricks", await asyncio.to_thread(_remove, old))
-    return LOOK_S
+    return context.instance(_Pause).after_pass(met_process=met_process)
 
 
-def _remove_run_directories(context: FeatureContext) -> None:
-    """Do not yield to the event loop, where a new volume of the same name could start."""
-    processes, view = context.processes, context.view()
-    used = {Path(processes.pid_file_of(key)).parent.name for key in processes.keys()}
-    run_directories = [context.mounts.rundir]
+def _sweep_run_directories(context: FeatureContext) -> bool:
+    """Return whether a process has kept something from being removed.
+
+    Do not yield to the event loop, where a new volume of the same name could start.
+    """
+    processes = context.processes
+    view = context.view()
+    keys = processes.keys()
+    with_process = {Path(processes.pid_file_of(key)).parent.name for key in keys}
+    needed = run_directory.Needed(
+        is_volume=lambda name: view.volume(name) is not None,
+        local=with_process.union(view.bricks_of(context.peer_id).volumes),
+        bricks=keys,
+        sockets={os.path.basename(processes.socket_of(key)) for key in keys},
+    )
+    of_services = (each.key.partition("/")[0] for each in context.services if not each.is_shared)
+    kinds = {*run_directory.KINDS, *of_services}
+    sweeps = [run_directory.Sweep(context.mounts.rundir, kinds, needed)]
     if context.has_glusterd_socket:
-        run_directories.append(Path(GLUSTER_RUN))
-    for run in run_directories:
-        for directory in (*run.glob("vols/*"), *run.glob("shd/*")):
-            if directory.name not in used and view.volume(directory.name) is None:
-                with contextlib.suppress(OSError):  # It is not empty.
-                    directory.rmdir()
+        sweeps.append(run_directory.Sweep(Path(GLUSTER_RUN), run_directory.KINDS, needed))
+    for each in sweeps:
+        each.remove_unused()
+    return any(each.met_process for each in sweeps)
 
 
 async def remove_notes(state: Path, view: Callable[[], model.View], peer_id: str) -> None:

@@ -57,7 +57,8 @@ async def _get(call: GlusterCall, session: Session, name: str) -> Values:
 
 def _write_copy(monitor: Monitor) -> Path:
     """Write the session's configuration, which a peer without bricks does not have otherwise."""
-    path = monitor.context.mounts.rundir / "georep-config" / f"{monitor.session.id}.conf"
+    of_volume = monitor.context.mounts.rundir / "vols" / monitor.volume.name  # Deleted with it.
+    path = of_volume / f"georep-{monitor.session.id}.conf"
     for directory in (path.parent, monitor.logs):
         directory.mkdir(parents=True, exist_ok=True)
     tools.keep_file(path, monitor.files()[monitor.conf])
