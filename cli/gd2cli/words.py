@@ -305,9 +305,11 @@ def spelling(grammar: Grammar, word: Word) -> str:
 
     >>> spelling(Grammar("[--at HH:MM] [force]"), Word("at", "text"))
     '--at HH:MM'
+    >>> spelling(Grammar("[address HOST[:PORT]] [force]"), Word("address", "text"))
+    'address HOST[:PORT]'
     """
     names = "|".join(map(re.escape, (word.name, *word.aliases)))
-    value = r" (?:\[N\]|[^\s\]]+)" if word.takes else ""
+    value = r" (?:\[[^\s\]]*\]|[^\s\]])+" if word.takes else ""
     if found := re.search(rf"(?<![\w-])(?:--)?(?:{names})(?![\w-]){value}", grammar.usage):
         return found[0]
     return ("--" if word.flag_only else "") + word.name + (" VALUE" if word.takes else "")

@@ -24,7 +24,7 @@ from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import duties, feature_levels
 from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
-from gd2raft.daemon.admission import free_space, last_copies
+from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.guards import guarded
 from gd2raft.daemon.controllers import fragments
 from gd2raft.extension.checks import check_feature
@@ -77,7 +77,7 @@ class Registry:
         self.records = tuple(records.values())
         self.sections = tuple(sections.values())
         self.admission = tuple(entry for f in features for entry in f.admission)
-        self.rules = tuple(rule for f in features for rule in f.rules)
+        self.rules = built_in.rules_around(rule for f in features for rule in f.rules)
         self.controllers = tuple(entry for f in features for entry in f.controllers)
         self.metrics = tuple(entry for f in features for entry in f.metrics)
         self.endpoints = (
@@ -144,7 +144,6 @@ def _built_in() -> Feature:
             *(module.STEP for module in step_modules if hasattr(module, "STEP")),
             *(step for module in step_modules for step in getattr(module, "STEPS", ())),
         ],
-        rules=(*last_copies.RULES, *free_space.RULES),
         replies=REPLIES,
         gluster_cli=PROCEDURES,
         queries=(

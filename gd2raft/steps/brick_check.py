@@ -30,7 +30,8 @@ ON_DEVICE = (
 )
 LOST_WITH_PEER = (
     "If the disk is lost too, add force to recreate and heal the bricks that have other copies. "
-    "A brick of a distribute volume has no copy, and then stays offline."
+    "A brick of a distribute volume has no copy, and then stays offline. If you join with a token, "
+    "add force to a new `gd2 peer invite`."
 )
 
 

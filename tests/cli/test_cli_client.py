@@ -250,6 +250,13 @@ def test_a_write_whose_response_stays_lost_has_an_unknown_outcome(gd2, peer, los
     assert result.code == 7
     assert "may or may not" in result.err
     assert peer.seen[0].headers["X-Request-Id"] in result.err
+
+
+def test_a_dry_run_whose_response_is_lost_has_changed_nothing(gd2, peer):
+    peer.answers[START] = RESET
+    result = start(gd2, peer, "--dry-run")
+    assert peer.seen and result.code not in (0, 7)
+    assert "may or may not" not in result.err
     assert len(peer.seen) == 2
 
 

@@ -133,13 +133,14 @@ class Client:
 
     def inquire(self, *path: str, body: Any) -> Response:
         """Send a POST request that changes nothing, even under --dry-run."""
-        return _Attempt(self, "POST", path, body).run()
+        return _Attempt(self, "POST", path, body, changes=False).run()
 
     def preview(
         self, method: str, *path: str, body: Any = None, query: Mapping[str, str] | None = None
     ) -> Response:
         """Send a change as a dry run."""
-        return _Attempt(self, method, path, body, {**(query or {}), "dry-run": "true"}).run()
+        query = {**(query or {}), "dry-run": "true"}
+        return _Attempt(self, method, path, body, query, changes=False).run()
 
     def write(
         self,
@@ -199,6 +200,7 @@ class _Attempt:
         prefix: str = PREFIX,
         if_match: str = "",
         brief: bool = False,
+        changes: bool = True,
     ) -> None:
         self.if_match = if_match
         self.brief = brief
@@ -211,6 +213,7 @@ class _Attempt:
         self.protected_as = to_https.protected_as(self.path, body)
         self.has_secret = to_https.has_secret(self.protected_as, body)
         self.write = method != "GET"
+        self.changes = self.write and changes  # A dry run is sent like a write.
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
         self.key = str(uuid.uuid4())
@@ -291,7 +294,7 @@ class _Attempt:
                 self.waiting.append(plain)
         except Lost as error:
             self._note(endpoint, error)
-            self.maybe_done = self.maybe_done or self.write
+            self.maybe_done = self.maybe_done or self.changes
             if not error.timed_out:
                 again.append(endpoint)
         return None
@@ -398,7 +401,7 @@ class _Attempt:
             where=endpoint.url,
             request_id=request_id,
             secret_source=source,
-            write=self.write,
+            write=self.changes,
         )
         if endpoint in self.in_clear:
             problem.lines += ((IN_CLEAR, self.in_clear[endpoint]),)

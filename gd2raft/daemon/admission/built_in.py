@@ -12,6 +12,7 @@ from gd2raft.daemon.admission import (
     data_fit,
     free_space,
     graph_switch,
+    last_copies,
     return_to_glusterd,
     trash,
     two_copies,
@@ -52,6 +53,23 @@ def entries(
     ]
 
 
+def rules_around(of_features: Iterable[Rule]) -> tuple[Rule, ...]:
+    """Return the core's rules with the features' among them. The registry applies their `amend`."""
+    return (
+        *client_compatibility.RULES,
+        volume_options.USER_XLATORS,
+        trash.RULE,
+        *data_fit.RULES,
+        undurable_bricks.RULE,
+        two_copies.RULE,
+        *last_copies.RULES,
+        *free_space.RULES,
+        *of_features,
+        *zone_overlaps.RULES,
+        *volume_remarks.RULES,
+    )
+
+
 def rules(
     new_copies: NewCopies,
     peers: PeerClient,
@@ -59,19 +77,11 @@ def rules(
     network: NetworkChecks,
     registered: Iterable[Rule],
 ) -> list[Rule]:
-    """Add the rules that need parts of the daemon. Open files come last, after any wait."""
+    """Add the checks that need parts of the daemon. Open files come last, after any wait."""
     return [
         new_copies.rule(),
-        *client_compatibility.RULES,
-        volume_options.USER_XLATORS,
-        trash.RULE,
-        *data_fit.RULES,
-        undurable_bricks.RULE,
-        two_copies.RULE,
         ClientAccess(names, network).rule(),
         *registered,
-        *zone_overlaps.RULES,
-        *volume_remarks.RULES,
         *CutOffClients(network).rules(),
         *graph_switch.NeededDaemons(peers).rules(),
         graph_switch.OPEN_FILES,

@@ -1,11 +1,12 @@
 """Finds the harm `power-cut`: a new brick whose file system can lose synced renames and deletions."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from gd2raft.core import model
 from gd2raft.core.guards.consent import SCRATCH_BRICK, NeedsConsent
 from gd2raft.core.guards.effects import BricksChanged
-from gd2raft.core.guards.harms import Harm, Kind
+from gd2raft.core.guards.harms import Concern, Harm, Kind
+from gd2raft.core.options.protections import SYNC_NAMES
 from gd2raft.core.volumes import free_space
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.core.wording import listed
@@ -18,7 +19,7 @@ NAMED_MAX = 3
 SCRATCH_ADVICE = "give each brick a disk with ext4, or with XFS and wsync; for a trial, add force"
 
 
-async def _check(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[Harm]:
+async def _check(context: FeatureContext, effect: BricksChanged, _: Caller) -> list[Concern]:
     """A peer that does not answer gives no evidence. If its path is bad, the plan's step says so."""
     if not effect.are_chosen or is_for_peers_only(effect.after.name):
         return []  # Shared storage lives on the system disks, and its lock files can be recreated.
@@ -31,7 +32,21 @@ async def _check(context: FeatureContext, effect: BricksChanged, _: Caller) -> l
         lossy = {brick_id for brick_id, disk in old.items() if disk.loses_names}
         unsafe = [brick for brick in unsafe if lossy.isdisjoint(_compared_with(effect, brick))]
     view = context.view()
-    return list(_harms([(view.host(brick.peer_id), disks[brick.id]) for brick in unsafe]))
+    harms = _harms([(view.host(brick.peer_id), disks[brick.id]) for brick in unsafe])
+    return [*harms, *_cost_for_older_volume(effect.after, disks.values())]
+
+
+def _cost_for_older_volume(volume: model.Volume, disks: Iterable[Disk]) -> list[str]:
+    """Mention the one protection that a volume gets without `volume upgrade`."""
+    if volume.safe_defaults or SYNC_NAMES in volume.options:
+        return []
+    if not any(disk.loses_names and disk.fstype in WITH_ATTRIBUTE for disk in disks):
+        return []
+    return [
+        "a new brick on ext4 syncs each change of names, so that a power cut cannot undo it. On a "
+        "slow disk, its set then creates, renames and deletes files many times more slowly. To "
+        f"give that protection up, run `gd2 volume set {volume.name} {SYNC_NAMES} off`"
+    ]
 
 
 def _is_unsafe(disk: Disk) -> bool:
