@@ -6,21 +6,33 @@ work must not use the store or any other part of the daemon.
 """
 
 import asyncio
+import contextlib
 import contextvars
 import functools
 import gc
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, Protocol, cast
 
 from gd2raft.core import model
 from gd2raft.core.kv import Items
 from gd2raft.core.transactions.simulation import SimulatedState
+from gd2raft.core.volumes.peer_bricks import BrickIndex
 
+LARGE_READ_OBJECTS = 500_000
+_large_reads: dict[object, int] = {}
+"""Each running read, with the collector's threshold from before the first of them."""
 _UNREAD = object()
 _COPY = "frozen copy"
 """The entry of a view's cache that holds the latest copy, with its revision."""
+
+
+class _Store(Protocol):
+    """What a live view reads (store/interface.py)."""
+
+    @property
+    def items(self) -> Items: ...
 
 
 class _FrozenView(model.View):
@@ -30,6 +42,7 @@ class _FrozenView(model.View):
         super().__init__(items, live.cache, here=live.here, resolved=live.resolved)
         self._found: dict[str, Any] = {}
         self._listed: dict[str, list[Any]] = {}
+        self._brick_indexes: dict[str, BrickIndex] = {}
 
     def record[R: model.Record](self, key: str, type_: type[R]) -> R | None:
         found = self._found.get(key, _UNREAD)
@@ -46,49 +59,53 @@ class _FrozenView(model.View):
             self._listed[prefix] = listed
         return list(listed)
 
+    def brick_index(self, peer_id: str) -> BrickIndex:
+        index = self._brick_indexes.get(peer_id)
+        if index is None:
+            index = super().brick_index(peer_id)
+            self._brick_indexes[peer_id] = index
+        return index
+
 
 def frozen(view: model.View, revision: int) -> model.View:
-    """Return a view that stays at the state's current `revision`, and that any thread may read.
+    """Return a view that stays at the store's current `revision`, and that any thread may read.
 
     Values are immutable, so only the index is copied. Both views share their decoded records, which
     are cached with their revisions.
     """
     if isinstance(view.reader, SimulatedState):
         return view  # It rests on a frozen view, and changes only between two commands.
-    items = _copy(view, revision)
-    view.cache[_COPY] = revision, items
-    return _FrozenView(items, view)
-
-
-def _copy(view: model.View, revision: int) -> Items:
-    """Return the state's items. Updating the latest copy is far quicker than listing all keys."""
-    if (latest := view.cache.get(_COPY)) is not None:
-        items: Items = latest[1]
-        if latest[0] == revision:
-            return items
-        if (changed := view.changed_keys("", latest[0])) is not None:
-            return items.with_changes({key: view.reader.get(key) for key in changed})
-    return Items(dict(view.reader.list("")))
+    latest = view.cache.get(_COPY)
+    if latest is None or latest[0] != revision:
+        latest = revision, cast(_Store, view.reader).items.copy()
+        view.cache[_COPY] = latest
+    return _FrozenView(latest[1], view)
 
 
 async def beside_loop[*Arguments, T](work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
     """Call `work` in the readers' thread. It never begins if the caller is cancelled first."""
-    call = functools.partial(contextvars.copy_context().run, _uncollected, lambda: work(*arguments))
-    return await asyncio.wrap_future(_thread(os.getpid()).submit(call))
+    call = functools.partial(contextvars.copy_context().run, lambda: work(*arguments))
+    with few_collections():
+        return await asyncio.wrap_future(_thread(os.getpid()).submit(call))
 
 
-def _uncollected[T](work: Callable[[], T]) -> T:
-    """Postpone garbage collection until the work is done.
+@contextlib.contextmanager
+def few_collections() -> Iterator[None]:
+    """Postpone garbage collection while a large read builds its objects.
 
-    A large read creates enough objects to cause several full collections, and each stops the loop.
+    They would otherwise cause full collections, and each of those stops the loop. Reads may overlap
+    without end, so the collector still runs after LARGE_READ_OBJECTS new objects.
     """
-    if not gc.isenabled():
-        return work()
-    gc.disable()
+    read = object()
+    usual = next(iter(_large_reads.values()), gc.get_threshold()[0])
+    _large_reads[read] = usual
+    gc.set_threshold(LARGE_READ_OBJECTS)
     try:
-        return work()
+        yield
     finally:
-        gc.enable()
+        del _large_reads[read]
+        if not _large_reads:
+            gc.set_threshold(usual)
 
 
 @functools.cache

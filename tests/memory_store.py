@@ -2,7 +2,7 @@
 
 import asyncio
 
-from gd2raft.core.kv import Commit, KeyValueState, Operation, Result, Versioned, check_limits
+from gd2raft.core.kv import Commit, Items, KeyValueState, Operation, Result, Versioned, check_limits
 from gd2raft.store.interface import StoreStatus
 from gd2raft.store.watch import History, HistoryWatch, bytes_of
 
@@ -24,6 +24,10 @@ class MemoryStore:
     @property
     def revision(self) -> int:
         return self._state.revision
+
+    @property
+    def items(self) -> Items:
+        return self._state.items
 
     def get(self, key: str) -> Versioned | None:
         return self._state.get(key)

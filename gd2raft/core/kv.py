@@ -15,7 +15,7 @@ refused. The outcome of its unanswered operations is then reported as unknown.
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Literal
 
 import msgspec
@@ -214,20 +214,11 @@ class Items:
             self._went.add(key)
         return True
 
-    def with_changes(self, changes: Mapping[str, Versioned | None]) -> Items:
-        """Return a copy with these items, where None removes a key.
-
-        The copy's index is sorted, so reading it changes nothing and is safe in several threads.
-        """
+    def copy(self) -> Items:
+        """Return a copy whose index is sorted, so that reading it is safe in several threads."""
         copy = Items()
         copy.by_key = self.by_key.copy()
         copy._keys = self._sorted_keys().copy()
-        for key, item in changes.items():
-            if item is None:
-                copy.remove(key)
-            else:
-                copy.put(key, item)
-        copy._sorted_keys()
         return copy
 
     def _sorted_keys(self) -> _Keys:

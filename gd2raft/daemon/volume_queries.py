@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.beside_loop import few_collections
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX
@@ -120,7 +121,8 @@ class VolumeQueries:
             question = Question(
                 volume=name, ask=ask, arguments=dict(arguments), peers=others, timeout_s=timeout_s
             )
-            relayed = await ask_through(self._branches(others), question, self._ask_neighbour)
+            with few_collections():
+                relayed = await ask_through(self._branches(others), question, self._ask_neighbour)
 
         async def one(peer_id: str) -> Answered:
             if peer_id != self._pool.peer_id and peer_id not in online:

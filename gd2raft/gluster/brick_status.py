@@ -77,26 +77,36 @@ def shares_of(
     view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]
 ) -> dict[str, SizeInfo]:
     """Return each brick's share of a file system that the volume's bricks may share, by id."""
-    disks = {}
-    for peer_id in volume.peer_ids():
-        index = view.brick_index(peer_id)
-        for path in index.by_volume.get(volume.name, ()):
-            claim = index.bricks.claims[path]
-            if claim.fsid and not claim.leaving:
-                disks[claim.brick] = peer_id, claim.file_system
-    sharing = Counter(disks.values())
     reserve = volume.options.get(RESERVE, DEFAULT_RESERVE)
+    sharing = _sharing(view, volume)
     shares = {}
     for brick, fact in facts.items():
         if not fact.size.capacity:
             continue
         size = for_clients(fact.size, reserve)
-        if brick in disks and (count := sharing[disks[brick]]) > 1:
+        if count := sharing.get(brick):
             size = SizeInfo(
                 capacity=size.capacity // count, used=size.used // count, free=size.free // count
             )
         shares[brick] = size
     return shares
+
+
+def _sharing(view: model.View, volume: model.Volume) -> dict[str, int]:
+    """Return the number of the volume's bricks on each brick's file system, unless it is alone."""
+    sharing = {}
+    for peer_id in volume.peer_ids():
+        index = view.brick_index(peer_id)
+        paths = index.by_volume.get(volume.name, ())
+        if len(paths) < 2:
+            continue
+        claims = [index.bricks.claims[path] for path in paths]
+        claims = [claim for claim in claims if claim.fsid and not claim.leaving]
+        counts = Counter(claim.file_system for claim in claims)
+        for claim in claims:
+            if counts[claim.file_system] > 1:
+                sharing[claim.brick] = counts[claim.file_system]
+    return sharing
 
 
 def for_clients(size: SizeInfo, reserve: str) -> SizeInfo:

@@ -6,6 +6,7 @@ delay a scrape.
 
 import asyncio
 import contextlib
+import itertools
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -34,6 +35,7 @@ from gd2raft.rest.v1.jobs import JobInfo
 
 DEFAULT_DIRECTORY = "/var/run/gluster"
 DETAIL, VOLUME_OPTIONS = 1, 2
+VOLUMES_AT_ONCE = 16
 NO_JOB = "00000000-0000-0000-0000-000000000000"
 REBALANCED = (
     "not_started",
@@ -76,10 +78,9 @@ async def get_state(call: GlusterCall) -> Values:
     if what == VOLUME_OPTIONS:
         lines = await option_lines(call)
     else:
-        known = []
-        for volume in call.view().volumes():
-            known.append(await ask(call, volume, detail=what == DETAIL))
-            await asyncio.sleep(0)  # Nothing is awaited for a volume without local bricks.
+        known: list[VolumeState] = []
+        for some in itertools.batched(call.view().volumes(), VOLUMES_AT_ONCE, strict=False):
+            known += await asyncio.gather(*(ask(call, v, detail=what == DETAIL) for v in some))
         lines = list(pool_lines(call))
         rest = state_lines(call.api.peer_id, call.api.services, known)
         await beside_loop(lines.extend, rest)

@@ -13,8 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.options import options, tcp_timeouts
 from gd2raft.core.plan import CommandError
 from gd2raft.core.security import client_lists, rest_options
-from gd2raft.core.security.option_reach import SECRET_OPTIONS
-from gd2raft.core.security.secret_options import HIDDEN, shown_options
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
@@ -22,6 +21,7 @@ from gd2raft.gluster_cli.option_help import help_text
 from gd2raft.gluster_cli.suggest import did_you_mean
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionInfo, VolumeInfo
+from gd2raft.rest.v1.options import of_kind
 
 ALL = "all"
 OF_VOLUME, OF_POOL = "/v1/volumes/{volume}/options", "/v1/cluster/options"
@@ -132,6 +132,9 @@ async def get_options(call: GlusterCall) -> Values:
     name, key = call.text("volname"), call.text("key")
     if key == ALL:
         return numbered(await all_options(call, name))
+    if name != ALL and (own := _own_option(call, name, key)):
+        one: OptionInfo = await call.get(OF_VOLUME + "/{option}", volume=name, option=own.name)
+        return numbered([(one.name, shown(one.name, one.value, one.modified))])
     known = await of_pool(call) if name == ALL else await of_volume(call, name)
     if options.is_user_option(key):
         if key not in known:
@@ -142,14 +145,19 @@ async def get_options(call: GlusterCall) -> Values:
     option = options.find(call.api.option_table, key)
     if option.name not in known:
         raise Refusal(option_words.wrong_scope(option, of_pool=True), 0)
-    if option.name in SECRET_OPTIONS and known[option.name] == HIDDEN:
-        one: OptionInfo = await call.get(OF_VOLUME + "/{option}", volume=name, option=option.name)
-        return numbered([(one.name, one.value)])
     if name == ALL or option.scope != "pool":
         return numbered([(option.name, known[option.name])])
     if option.name.endswith("op-version"):
         known = await of_pool(call)
     return {**numbered([(option.name, known[option.name])]), "warning": USE_GET_ALL}
+
+
+def _own_option(call: GlusterCall, name: str, key: str) -> options.Option | None:
+    """Return the option that `key` names, if it is one for this volume. It can be read alone."""
+    if options.is_user_option(key) or unknown(call, key):
+        return None
+    option = options.find(call.api.option_table, key)
+    return option if of_kind([option], lookup.volume(call.view(), name)) else None
 
 
 def numbered(pairs: list[tuple[str, str]]) -> Values:

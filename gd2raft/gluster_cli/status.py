@@ -94,15 +94,16 @@ async def brick_rows(
     call: GlusterCall, volume: model.Volume, cmd: int
 ) -> dict[int, dict[str, str]]:
     """Return the rows of the bricks, keyed by brick number."""
-    found: list[BrickStatus] = await call.get("/v1/volumes/{volume}/bricks", volume=volume.name)
+    found: list[BrickStatus]
+    found, reported = await asyncio.gather(
+        call.get("/v1/volumes/{volume}/bricks", volume=volume.name), _reports(call, volume, cmd)
+    )
     rows = {
         number: brick_row(brick, detail=bool(cmd & DETAIL))
         for number, brick in enumerate(found)
         if brick.known  # glusterd also omits the bricks that it cannot query.
     }
-    if what := next((what for flag, what in DETAILS_BY_FLAG.items() if cmd & flag), ""):
-        path = "/v1/volumes/{volume}/status/{what}"
-        reported: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
+    if reported:
         rows = {number: {**row, **details(reported[number], row)} for number, row in rows.items()}
     if not cmd & ONE_BRICK:
         return rows
@@ -113,6 +114,16 @@ async def brick_rows(
     if not chosen:
         raise Refusal(f"No brick {call.text('brick')} in volume {volume.name}")
     return {0: chosen[0]}
+
+
+async def _reports(call: GlusterCall, volume: model.Volume, cmd: int) -> list[BrickAnswer]:
+    """Return what the brick processes report, or nothing if the command asks for no details."""
+    what = next((what for flag, what in DETAILS_BY_FLAG.items() if cmd & flag), "")
+    if not what:
+        return []
+    path = "/v1/volumes/{volume}/status/{what}"
+    reported: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
+    return reported
 
 
 def details(reported: BrickAnswer, row: Values) -> Values:

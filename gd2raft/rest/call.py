@@ -212,6 +212,11 @@ class Call(ApiSender):
         return True
 
     @property
+    def is_abandoned(self) -> bool:
+        """Whether the client has closed its side of the connection, or the connection is lost."""
+        return False
+
+    @property
     def forwarded(self) -> bool:
         """Whether the request came through a reverse proxy."""
         return False

@@ -42,6 +42,11 @@ class HttpCall(Call):
         return self._sender.encrypted
 
     @property
+    def is_abandoned(self) -> bool:
+        protocol = cast(Protocol, self.request.protocol)
+        return protocol.has_eof or protocol.gone.is_set()
+
+    @property
     def forwarded(self) -> bool:
         return self._sender.forwarded
 

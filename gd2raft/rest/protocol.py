@@ -50,6 +50,8 @@ class Protocol(RequestHandler):
         self._body: StreamReader | None = None  # The body of the most recent request.
         self.gone = asyncio.Event()
         """Set when the connection is lost."""
+        self.has_eof = False
+        """Whether the client has closed its side. TCP does not tell whether it still reads."""
         self.streaming = False
         """Whether an endless reply is being streamed. If so, EOF from the client ends the reply."""
         self.is_of_root = False
@@ -133,6 +135,7 @@ class Protocol(RequestHandler):
 
     def eof_received(self) -> bool:  # type: ignore[override]
         """Keep a half-closed connection open until its pending requests have been answered."""
+        self.has_eof = True
         if self.streaming or self.idle:
             return False
         self._end_bodies()
@@ -204,7 +207,9 @@ def _as_error(status: int, exc: BaseException | None) -> CommandError:
             hint="send it with an HTTP/1.1 client, such as curl or gd2",
             code="bad-http",
         )
-    return Internal(f"internal error while handling the request: {type(exc).__name__}")
+    error = Internal(f"internal error while handling the request: {type(exc).__name__}")
+    error.__cause__ = exc  # The log shows its traceback.
+    return error
 
 
 class HttpServer(Server):

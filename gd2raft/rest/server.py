@@ -258,19 +258,22 @@ class RestServer:
         except ConnectionError, asyncio.CancelledError:
             raise
         except Exception as error:
-            self.log.error(
-                "internal error while answering a request; please report this bug with the "
-                "traceback (see `gd2 support-bundle --help`)",
-                request_id=call.request_id,
-                path=call.raw_path,
-                exc_info=error,
-            )
+            self._log_bug(call.request_id, call.raw_path, error)
             return self._error_reply(
                 call,
                 Internal(
                     "internal error", hint="the daemon's log has the details under this request id"
                 ),
             )
+
+    def _log_bug(self, identity: str, path: str, error: Exception) -> None:
+        self.log.error(
+            "internal error while answering a request; please report this bug with the "
+            "traceback (see `gd2 support-bundle --help`)",
+            request_id=identity,
+            path=path,
+            exc_info=error,
+        )
 
     def _error_reply(self, call: Call, error: CommandError) -> Reply:
         if self._heketi.owns(call.raw_path):
@@ -376,8 +379,10 @@ class RestServer:
         return response
 
     def _respond_broken(self, request: web.BaseRequest, error: CommandError) -> web.StreamResponse:
-        """Answer and log data that could not be parsed as an HTTP request."""
+        """Answer and log data that is no HTTP request, or a request whose reply has raised."""
         reply, headers = self._without_request(error)
+        if isinstance(error, Internal) and not isinstance(error.__cause__, ConnectionError):
+            self._log_bug(headers["X-Request-Id"], request.raw_path, error)
         self.log.info(
             "request",
             request_id=headers["X-Request-Id"],

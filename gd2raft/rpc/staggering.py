@@ -7,6 +7,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 
 INTERVAL_S = 0.005
+AT_ONCE = 5
+"""The first calls are not delayed, so a small pool never waits."""
 
 
 async def call_each[Target, T](
@@ -15,7 +17,8 @@ async def call_each[Target, T](
     """Return the results in the order of the targets. No call waits for another one's reply."""
 
     async def call_later(position: int, target: Target) -> T:
-        await asyncio.sleep(position * INTERVAL_S)
+        if position >= AT_ONCE:
+            await asyncio.sleep(position * INTERVAL_S)
         return await call(target)
 
     calls = [call_later(position, target) for position, target in enumerate(targets)]

@@ -12,7 +12,7 @@ from typing import Protocol
 
 import msgspec
 
-from gd2raft.core.kv import Commit, Event, Result, Versioned
+from gd2raft.core.kv import Commit, Event, Items, Result, Versioned
 
 
 class StoreError(Exception):
@@ -108,6 +108,11 @@ class Store(Protocol):
 
     @property
     def revision(self) -> int: ...
+
+    @property
+    def items(self) -> Items:
+        """The live items, for a copy. Only the event loop may use them, and nobody changes them."""
+        ...
 
     def get(self, key: str) -> Versioned | None: ...
 

@@ -92,6 +92,14 @@ def test_a_finding_that_cannot_be_shown_fails_its_check(pool, install, registere
     assert MISTYPED not in {each.code for each in found}
 
 
+@pytest.mark.parametrize("what", ["caf\udce9", ValueError("not a text")], ids=["bytes", "object"])
+def test_a_finding_that_cannot_be_encoded_fails_its_check(pool, install, what) -> None:
+    install(HealthCheck(OWN, lambda view: [Finding(OWN, what, About.POOL)]))
+    found = found_in(pool)
+    assert len(failures(found)) == 1
+    assert OWN not in {each.code for each in found}
+
+
 def test_a_failed_search_for_planned_work_keeps_the_findings(pool, monkeypatch) -> None:
     monkeypatch.setattr(health_checks, "expected", broken)
     assert {DISK_FULL, HEALTH_CHECK_FAILED} <= {each.code for each in found_in(pool)}

@@ -24,7 +24,7 @@ import msgspec
 from msgspec.structs import replace
 
 import gd2raft
-from bench.rig.ours import request
+from bench.rig.rest import request
 from gd2raft import config
 from gd2raft.core import kv, model
 from gd2raft.core.plan import Change, make_commit

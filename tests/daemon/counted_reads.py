@@ -24,7 +24,7 @@ import gd2raft
 from bench.fleet import routes
 from bench.fleet.answers import Answers
 from bench.fleet.state import Fleet, Records, zone_of
-from bench.rig.ours import PEER_PORT
+from bench.rig.daemon import PEER_PORT
 from gd2raft import config
 from gd2raft.beside_loop import beside_loop
 from gd2raft.core import model

@@ -1,30 +1,27 @@
 """A frozen view keeps its revision, while the state that it came from continues to change."""
 
 import asyncio
+import gc
 import threading
 
 import pytest
 
-from gd2raft.beside_loop import beside_loop, frozen
+from gd2raft.beside_loop import beside_loop, few_collections, frozen
 from gd2raft.core import model
-from gd2raft.core.kv import Commit, Event, KeyValueState, Operation, Put
+from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 
 pytestmark = pytest.mark.fast
 
 
-@pytest.mark.parametrize("has_history", [True, False])
-def test_each_frozen_view_keeps_the_items_of_its_own_revision(has_history: bool) -> None:
-    state, history = KeyValueState(), list[Event]()
-
-    def changed_keys(prefix: str, revision: int) -> list[str] | None:
-        return [e.key for e in history if e.revision > revision] if has_history else None
-
-    live, taken = model.View(state, changed_keys=changed_keys), []
+def test_each_frozen_view_keeps_the_items_of_its_own_revision() -> None:
+    state = KeyValueState()
+    live = model.View(state)
+    taken = []
     for number in range(30):
         options = model.dump(model.GlobalOptions(options={"n": str(number)}))
         put = (Put(model.GLOBAL_OPTIONS, options), Put(f"key/{number * 7 % 30}", b"1"))
         commit = Commit(put=put, delete=(f"key/{(number * 7 + 9) % 30}",))
-        state.apply_into(history, Operation(commit=commit))
+        state.apply(Operation(commit=commit))
         if number % 3:
             taken.append((frozen(live, state.revision), state.list(""), str(number)))
     for view, items, number in taken:
@@ -59,3 +56,14 @@ def test_a_caller_that_changes_a_frozen_views_list_does_not_change_the_next_one(
     (record,) = view.records(model.GLOBAL_OPTIONS, model.GlobalOptions)
     assert record.options == {"n": "1"}
     assert view.peer("unknown") is None
+
+
+def test_collections_are_postponed_until_the_last_of_overlapping_reads_has_ended() -> None:
+    usual = gc.get_threshold()
+    first = few_collections()
+    first.__enter__()
+    with pytest.raises(TimeoutError), few_collections():
+        first.__exit__(None, None, None)
+        assert gc.get_threshold()[0] > usual[0]
+        raise TimeoutError
+    assert gc.get_threshold() == usual

@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from kit.machine import NETWORK, claimed_net
 
-from bench.rig.ours import settings
+from bench.rig.daemon import settings
+from bench.rig.machine_kinds import NETWORK, claimed_net
 
 pytestmark = pytest.mark.root
 

@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from kit.machine import NETWORK, claimed_net
 
-from bench.rig.ours import settings
+from bench.rig.daemon import settings
+from bench.rig.machine_kinds import NETWORK, claimed_net
 
 pytestmark = [pytest.mark.root, pytest.mark.system]
 
@@ -27,8 +27,7 @@ def test_every_read_is_linear_and_leaves_the_event_loop_free(tmp_path: Path) -> 
     program, file = Path(__file__).with_name("counted_reads.py"), tmp_path / "gd2raft.toml"
     flags = [f"--config={file}", f"--hooksdir={tmp_path}/hooks", "--glusterdsocket="]
     with claimed_net() as net:
-        text = settings(tmp_path, f"{NETWORK}.{net}.1")
-        file.write_text(text.replace("restauth = true", "restauth = false"))
+        file.write_text(settings(tmp_path, f"{NETWORK}.{net}.1", restauth=False))
         done = subprocess.run(
             [sys.executable, program, f"{FEW},{MANY}", *flags],
             env=os.environ | {"PYTHONPATH": str(program.parents[2])},

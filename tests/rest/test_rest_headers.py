@@ -8,12 +8,13 @@ from urllib.parse import quote
 
 import msgspec
 import pytest
-from kit.waiting import until
 from rest_kit import OTHER, PEER, HttpAnswer, Rest, answers_in, make_token
 
+from bench.rig.waiting import until
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Failed, Moved, OutcomeUnknown, Unavailable
 from gd2raft.rest.backend import Limits
+from gd2raft.rest.reply import Reply
 
 
 def check_always(answer: HttpAnswer) -> None:
@@ -155,6 +156,30 @@ def test_an_internal_error_is_a_500_that_reveals_only_the_request_id(rest: Rest)
     assert [
         line for line in rest.log.lines if line.get("request_id") == "bug-7" and "exc_info" in line
     ]
+
+
+def test_a_reply_that_cannot_be_encoded_is_logged_as_an_internal_error(rest: Rest) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Reply, "encoded", raises_once(Reply.encoded))
+        answer = rest.get("/v1/volumes")
+    assert answer.status == 500
+    (logged,) = (line for line in rest.log.lines if "exc_info" in line)
+    assert (logged["path"], logged["request_id"]) == (
+        "/v1/volumes",
+        answer.error["fields"]["request-id"],
+    )
+    assert isinstance(logged["exc_info"].__cause__, UnicodeError)
+
+
+def raises_once(function):
+    errors = [UnicodeError()]
+
+    def wrapped(*arguments):
+        if errors:
+            raise errors.pop()
+        return function(*arguments)
+
+    return wrapped
 
 
 def test_a_command_that_never_finishes_times_out_with_an_unknown_outcome(

@@ -18,7 +18,7 @@ from gd2raft.core.options.options import is_on, user_xlators
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2volgen.description import BrickDescription, Description, Subvol
-from gd2volgen.tables import Layer, graph_table, option_table, targets
+from gd2volgen.tables import Layer, graph_table, option_table, rules, targets
 
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
@@ -91,10 +91,13 @@ class _Maker:
 
     def holds(self, conditions: Sequence[str], facts: Facts) -> bool:
         """Return whether all conditions hold. "a|b" needs either one, and "!a" negates."""
-        return all(
-            any(self._holds_one(word, facts) for word in condition.split("|"))
-            for condition in conditions
-        )
+        for condition in conditions:
+            for word in condition.split("|"):
+                if self._holds_one(word, facts):
+                    break
+            else:
+                return False
+        return True
 
     def _holds_one(self, word: str, facts: Facts) -> bool:
         name = word.removeprefix("!")
@@ -131,13 +134,7 @@ class _Maker:
         return self._entries[key]
 
     def _by_rule(self, type_: str, facts: Facts, after: bool) -> Iterator[_Entry]:
-        for rule in graph_table().rule:
-            if (
-                rule.after != after
-                or type_ not in rule.types
-                or (rule.in_ and self.graph not in rule.in_)
-            ):
-                continue
+        for rule in rules().get((self.graph, type_, after), ()):
             if self.holds(rule.when, facts):
                 for option, value in rule.set.items():
                     yield _Entry(option, value, "{" in option, "{" in value)

@@ -32,7 +32,12 @@ def template() -> jinja2.Template:
 
 def text_of(blocks: Sequence[graph.Block]) -> str:
     """Return the volfile text of a graph."""
-    return template().render(blocks=blocks)
+    # Jinja's filters and its attribute look-ups are much slower than doing this here.
+    rows = [
+        (block.name, block.type, sorted(block.options.items()), " ".join(block.subvolumes))
+        for block in blocks
+    ]
+    return template().render(blocks=rows)
 
 
 def client_volfile(description: Description, trusted: bool) -> str:

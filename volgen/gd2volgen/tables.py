@@ -91,6 +91,17 @@ def graph_table() -> GraphTable:
 
 
 @cache
+def rules() -> dict[tuple[str, str, bool], tuple[Rule, ...]]:
+    """Return the rules for each (graph, xlator type, `after`), in the order of the table."""
+    found: dict[tuple[str, str, bool], list[Rule]] = {}
+    for rule in graph_table().rule:
+        for graph in rule.in_ or GRAPHS:
+            for xlator in rule.types:
+                found.setdefault((graph, xlator, rule.after), []).append(rule)
+    return {place: tuple(entries) for place, entries in found.items()}
+
+
+@cache
 def option_groups() -> dict[str, dict[str, str]]:
     """Return the groups of `volume set V group NAME`, each with its options in order."""
     return msgspec.convert(_read("groups.toml"), dict[str, dict[str, str]])

@@ -35,6 +35,7 @@ class HealthCheck(NamedTuple):
             if finding.code not in tried:
                 tried.add(finding.code)
                 _check_code(finding)
+            _check_texts(finding)
             yield finding
 
 
@@ -42,6 +43,12 @@ def _check_code(finding: Finding) -> None:
     if catalog().get(finding.code.name) is not finding.code:
         raise LookupError(f"no health check has registered the code {finding.code.name}")
     _ = finding.command  # This raises if the code's command has an unknown placeholder.
+
+
+def _check_texts(finding: Finding) -> None:
+    """Raise for a field that is not Unicode text, because the whole reply could not be encoded."""
+    texts = (finding.what, finding.name, finding.peer_id, finding.volume, finding.do, finding.run)
+    "".join(texts).encode()
 
 
 _CHECKS: dict[str, HealthCheck] = {}

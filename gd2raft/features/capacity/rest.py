@@ -19,6 +19,7 @@ from gd2raft.rest.routes import READ, VOLUME, Parameter, Routes
 from gd2raft.rest.schemas import Shape
 
 ROUTES = Routes()
+_UNREPORTED = BrickFacts()
 SMALL_POOL = 32
 """Up to this size, peers without bricks or devices are reported too."""
 PEER = Parameter(
@@ -114,14 +115,9 @@ async def capacity(call: Call) -> Reply:
     With `volume`, only that volume is shown, without any peers.
     """
     view = call.frozen_view()
-    volumes, peers = await beside_loop(_chosen, call, view)
-    asked = await beside_loop(_peers_to_ask, volumes, peers)
+    volumes, peers, asked = await beside_loop(_chosen, call, view)
     answers = await call.query_peers(None, QUERY.name, {}, peers=asked, timeout_s=QUERY_S)
     return await beside_loop(_report, view, volumes, peers, answers)
-
-
-def _peers_to_ask(volumes: list[model.Volume], peers: list[model.Peer]) -> list[str]:
-    return sorted({peer.id for peer in peers} | {p for v in volumes for p in v.peer_ids()})
 
 
 def _report(
@@ -159,22 +155,27 @@ def _all_devices(view: model.View, peers: list[model.Peer]) -> DeviceCapacity:
     return DeviceCapacity(capacity=capacity, allocated=allocated, available=available)
 
 
-def _chosen(call: Call, view: model.View) -> tuple[list[model.Volume], list[model.Peer]]:
+def _chosen(call: Call, view: model.View) -> tuple[list[model.Volume], list[model.Peer], list[str]]:
+    """Return the volumes and the peers to report, and the ids of the peers to query for that."""
     if "volume" in call.query:
-        return [lookup.volume(view, call.query["volume"])], []
-    volumes, peers = list(view.volumes()), list(view.peers())
+        volume = lookup.volume(view, call.query["volume"])
+        return [volume], [], sorted(volume.peer_ids())
+    volumes = view.volumes()
+    peers = view.peers()
     if "peer" in call.query:
         peer = lookup.peer(view, call.query["peer"])
-        return [volume for volume in volumes if peer.id in volume.peer_ids()], [peer]
-    used = {p for volume in volumes for p in volume.peer_ids()}
-    used |= {device.peer_id for device in devices.all_devices(view)}
-    return volumes, [peer for peer in peers if peer.id in used or len(peers) <= SMALL_POOL]
+        volumes = [volume for volume in volumes if peer.id in volume.peer_ids()]
+        peers = [peer]
+    with_bricks = {brick.peer_id for volume in volumes for brick in volume.bricks()}
+    if len(peers) > SMALL_POOL:
+        peers = [each for each in peers if each.id in with_bricks or devices.of_peer(view, each.id)]
+    return volumes, peers, sorted(with_bricks | {peer.id for peer in peers})
 
 
 def _volume(
     view: model.View, volume: model.Volume, facts: Mapping[str, BrickFacts]
 ) -> VolumeCapacity:
-    mine = {brick.id: facts.get(brick.id, BrickFacts()) for brick in volume.bricks()}
+    mine = {brick.id: facts.get(brick.id, _UNREPORTED) for brick in volume.bricks()}
     return VolumeCapacity(
         name=volume.name,
         state=volume.state,
@@ -212,7 +213,7 @@ def _devices(view: model.View, peer: model.Peer, measured: Measured) -> Iterator
     for device in devices.of_peer(view, peer.id):
         held = devices.spaces(view, device.id)
         snapshots = sum(each.size or 0 for each in measured.held if each.device == device.id)
-        files = sum(measured.bricks.get(space.brick, BrickFacts()).size.used for space in held)
+        files = sum(measured.bricks.get(space.brick, _UNREPORTED).size.used for space in held)
         used = min(device.size, files + snapshots)
         yield DiskCapacity(
             path=device.path,

@@ -1,12 +1,14 @@
 """Computes the space that users can fill in all volumes together. This module performs no I/O."""
 
-from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_facts import SizeInfo
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster.brick_status import DEFAULT_RESERVE, RESERVE, copy_sets, for_clients
+
+type _CopySet = tuple[dict[Hashable, int], int]
+"""The number of a set's bricks on each disk, and the number of its data bricks."""
 
 
 def usable_space(
@@ -16,30 +18,40 @@ def usable_space(
 
     `sizes` and `disks` describe and identify the file system of each brick that has reported.
     """
-    sets, of_disk = list[tuple[list[Hashable], int]](), dict[Hashable, SizeInfo]()
-    for volume in (each for each in volumes if not is_for_peers_only(each.name)):
+    sets: list[_CopySet] = []
+    of_disk: dict[Hashable, SizeInfo] = {}
+    for volume in volumes:
+        if is_for_peers_only(volume.name):
+            continue
         reserve = volume.options.get(RESERVE, DEFAULT_RESERVE)
         for bricks, data in copy_sets(volume):
-            if ids := [b.id for b in bricks if b.type is model.BrickType.BRICK and b.id in sizes]:
-                sets.append(([disks.get(each, each) for each in ids], data))
-                of_disk |= {
-                    disks.get(each, each): for_clients(sizes[each], reserve) for each in ids
-                }
-    sets.sort(key=lambda each: each[1] / len(each[0]))  # The most redundant ones are filled first.
-    counted = [(Counter(on_disks), data) for on_disks, data in sets]
-    capacity = _fill(counted, {disk: size.capacity for disk, size in of_disk.items()})
-    free = _fill(counted, {disk: size.free for disk, size in of_disk.items()})
+            on_disks: dict[Hashable, int] = {}
+            for brick in bricks:
+                if brick.id in sizes and brick.type is model.BrickType.BRICK:
+                    disk = disks.get(brick.id, brick.id)
+                    on_disks[disk] = on_disks.get(disk, 0) + 1
+                    of_disk[disk] = for_clients(sizes[brick.id], reserve)
+            if on_disks:
+                sets.append((on_disks, data))
+    sets.sort(key=_data_per_brick)  # The most redundant ones are filled first.
+    capacity = _fill(sets, {disk: size.capacity for disk, size in of_disk.items()})
+    free = _fill(sets, {disk: size.free for disk, size in of_disk.items()})
     # As in df, the blocks that a file system reserves for root are neither used nor free.
-    fillable = _fill(counted, {disk: size.used + size.free for disk, size in of_disk.items()})
+    fillable = _fill(sets, {disk: size.used + size.free for disk, size in of_disk.items()})
     return SizeInfo(capacity=capacity, used=max(0, fillable - free), free=free)
 
 
-def _fill(sets: Sequence[tuple[Counter[Hashable], int]], room: dict[Hashable, int]) -> int:
-    """Return the bytes that fit into the sets, each with its bricks per disk and its data bricks."""
+def _data_per_brick(copy_set: _CopySet) -> float:
+    on_disks, data = copy_set
+    return data / sum(on_disks.values())
+
+
+def _fill(sets: Sequence[_CopySet], free_space: dict[Hashable, int]) -> int:
+    """Return the bytes that fit into the sets, and take them from each disk's `free_space`."""
     total = 0
-    for disks, data in sets:
-        share = min([room[disk] // bricks for disk, bricks in disks.items()])
-        for disk, bricks in disks.items():
-            room[disk] -= share * bricks
+    for on_disks, data in sets:
+        share = min([free_space[disk] // bricks for disk, bricks in on_disks.items()])
+        for disk, bricks in on_disks.items():
+            free_space[disk] -= share * bricks
         total += share * data
     return total

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import hashlib
+import itertools
 import math
 import re
 import time
@@ -306,7 +307,8 @@ def _questions(view: model.View, online: Set[str], booting: bool) -> _Questions:
     emptied = heal_questions.just_emptied_volumes(view, time.time())
     unsettled = heal_questions.replicated_volumes(view, online) if booting else []
     whole = {volume.id for volume in (*emptied, *unsettled)}
-    wanted = {v.id: v for v in (*emptied, *heal_questions.healing_volumes(view), *unsettled)}
+    healing = itertools.islice(heal_questions.healing_volumes(view), HEALING_ASKED_MAX)
+    wanted = {volume.id: volume for volume in (*emptied, *healing, *unsettled)}
     heals: list[tuple[model.Volume, Sequence[str]]] = []
     for volume in list(wanted.values())[:HEALING_ASKED_MAX]:
         if volume.id in whole:

@@ -34,13 +34,18 @@ def _in_effect(view: model.View, volume: model.Volume, online: Collection[str]) 
     return found
 
 
+def of_kind(options: Iterable[Option], volume: model.Volume) -> list[Option]:
+    """Return the options that a volume of this type can have."""
+    kinds = (None, volume.kind)
+    return [option for option in options if option.scope == "volume" and option.only in kinds]
+
+
 def volume_options(
     table: OptionTable, view: model.View, volume: model.Volume, online: Collection[str] = ()
 ) -> list[OptionInfo]:
     """Return every option that applies to the volume, plus any others that are set on it."""
     volume = without_secrets(volume)
-    kind = volume.subvols[0].type.value
-    possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
+    possible = of_kind(table.options.values(), volume)
     shown = {option.name: option for option in possible} | OWN_OPTIONS
     for name in volume.options:
         shown.setdefault(name, table.options.get(name, Option(name=name, documented=False)))

@@ -18,7 +18,7 @@ from gd2raft.rest import consent
 from gd2raft.rest.backend import Simulation
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import THINGS, encoded_name, thing_of
-from gd2raft.rest.reply import Reply
+from gd2raft.rest.reply import Late, Reply
 from gd2raft.rest.routes import READ, Routes, fields_of
 from gd2raft.rest.schemas import Shape
 from gd2raft.rest.v1.accounts import Forbidden
@@ -123,6 +123,11 @@ async def plan(call: Call) -> Reply:
         await simulation.look_up(document.hosts(wanted))
         planned = document.actions(simulation.view, wanted, call.access)
         while (each := await beside_loop(next, planned, None)) is not None:
+            if call.is_abandoned:  # A large plan keeps all its peers busy for minutes.
+                raise Late(
+                    "the client closed its connection before the plan was complete",
+                    hint="keep the connection open in both directions until the reply arrives",
+                )
             if isinstance(each, Drift):
                 drifts.append(PlanDrift(at=list(each.at), message=each.message, hint=each.hint))
             else:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 import msgspec
 import structlog
 
-from gd2raft.core.kv import Commit, Result, Versioned
+from gd2raft.core.kv import Commit, Items, Result, Versioned
 from gd2raft.core.pool.lost_state import CREATE_AGAIN
 from gd2raft.store.etcd.commits import Commits
 from gd2raft.store.etcd.election import Election
@@ -301,13 +301,17 @@ class EtcdStore:
     def revision(self) -> int:
         return self._mirror.revision
 
+    @property
+    def items(self) -> Items:
+        return self._mirror.items
+
     def get(self, key: str) -> Versioned | None:
         return self._mirror.items.get(key)
 
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        return listed(self._mirror.items, prefix, after, limit)
+        return listed(self.items, prefix, after, limit)
 
     def watch(self, prefix: str = "", from_revision: int | None = None) -> HistoryWatch:
         return self._mirror.history.watch(prefix, from_revision)

@@ -15,7 +15,7 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
-from gd2raft.core.kv import Commit, Event, Put, Result, Versioned
+from gd2raft.core.kv import Commit, Event, Items, Put, Result, Versioned
 from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
 from gd2raft.store.listing import listed
 from gd2raft.store.raft import adoption, batch, messages, opening, wal
@@ -178,13 +178,17 @@ class RaftStore:
     def revision(self) -> int:
         return self._local.state_machine.state.revision
 
+    @property
+    def items(self) -> Items:
+        return self._local.state_machine.state.items
+
     def get(self, key: str) -> Versioned | None:
         return self._local.state_machine.state.get(key)
 
     def list(
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
-        return listed(self._local.state_machine.state.items, prefix, after, limit)
+        return listed(self.items, prefix, after, limit)
 
     @property
     def last_events(self) -> Sequence[Event]:

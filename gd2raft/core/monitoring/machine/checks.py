@@ -56,6 +56,8 @@ def _names(view: model.View, peer_id: str, what: str) -> tuple[tuple[str, str], 
     """
 
     def mentioned(phrase: str) -> bool:
+        if phrase not in what:
+            return False  # Compiling a pattern for each brick would be slow.
         return re.search(rf"(?<!\S){re.escape(phrase)}(?![^\s,;:)])", what) is not None
 
     started = list(started_volumes(view, [peer_id]))

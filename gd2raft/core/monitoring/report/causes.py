@@ -4,11 +4,13 @@ One fault usually produces several findings. `root_causes` finds the one that th
 must act on, and `volume_states` summarizes the findings of each volume in one word.
 """
 
+import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from gd2raft.core.findings import About, Code, Finding, Serving, catalog
 
+_WORST_FIRST = tuple(Serving)
 _Place = tuple[str, ...]
 _Explaining = dict[Code, dict[_Place, int]]
 """The positions of the possible causes by code, and by the place whose findings they can explain."""
@@ -114,14 +116,15 @@ def _places(effect: Finding) -> list[_Place]:
 def volume_states(found: Iterable[Finding]) -> dict[str, VolumeHealth]:
     """Return the state of each volume that has a problem. Muted findings count too."""
     states: dict[str, VolumeHealth] = {}
-    worst_first = list(Serving)
-    for finding in found:
-        code = finding.code
+    ranks: dict[str, int] = {}
+    for code, same in itertools.groupby(found, lambda finding: finding.code):
         if code.state is Serving.FULLY and not code.remark:
             continue
         state = VolumeHealth(code.state, code.remark if code.state is Serving.FULLY else "")
-        for name in finding.affected_volumes:
-            known = states.get(name)
-            if known is None or worst_first.index(state.state) < worst_first.index(known.state):
-                states[name] = state
+        rank = _WORST_FIRST.index(code.state)
+        for finding in same:
+            for name in finding.affected_volumes:
+                if name not in ranks or rank < ranks[name]:
+                    states[name] = state
+                    ranks[name] = rank
     return states

@@ -20,11 +20,11 @@ def reset_bricks(view: model.View) -> list[str]:
     return [brick.id for volume in view.volumes() for brick in volume.bricks() if brick.reset]
 
 
-def healing_volumes(view: model.View) -> list[model.Volume]:
-    """Return the volumes that have a brick with pending heals."""
+def healing_volumes(view: model.View) -> Iterator[model.Volume]:
+    """Yield the volumes that have a brick with pending heals."""
     found = (c for peer in of_peers(view).values() for c in peer.found)
     names = {condition.volume for condition in found if condition.code == HEAL_PENDING.name}
-    return list(filter(None, map(view.volume, sorted(names))))
+    return filter(None, map(view.volume, sorted(names)))
 
 
 def healing_peers(view: model.View, volume: model.Volume) -> list[str]:
