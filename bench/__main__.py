@@ -196,7 +196,7 @@ def main(arguments: list[str]) -> int:
         )
         return 2
     from bench import publish  # Imported late, so that listing needs no .venv.
-    from bench.rig.sides import NotDone
+    from bench.rig.waiting import NotDone
 
     name, *rest = arguments
     release, options = debian.chosen(rest)

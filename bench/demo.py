@@ -16,48 +16,48 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
-import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from bench.clean import END_WAIT_S, PREFIX, Failed, end_all
+from bench.clean import PREFIX, Failed, end_all
+from bench.rig.daemon import PEER_PORT, Daemon, start_all
+from bench.rig.machine_kinds import Command, Loopback
+from bench.rig.mounts import mount_command
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import NotDone, until
 
 BIN = Path(__file__).resolve().parents[1] / ".venv" / "bin"
-PORTS = (24007, 24008)  # GlusterFS and REST; peers
+PORTS = (CLIENT_PORT, PEER_PORT)
 START_WAIT_S = 30.0
 COMMAND_WAIT_S = 60.0
 FILE_BYTES = 4 << 20
 ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class CommandFailed(Failed):
     """A command failed. It may succeed on a retry, for example once there is a leader."""
 
 
+NOT_YET = (CommandFailed, OSError, ValueError, KeyError)
+
+
 def say(text: str = "") -> None:
     print(text, flush=True)
 
 
-def shown(words: list[str | Path]) -> str:
+def shown(words: Command) -> str:
     """A command as a user in the checkout would type it."""
     here = f"{Path.cwd()}/"
     return shlex.join(str(word).removeprefix(here) for word in words)
 
 
-def wait_for[T](what: str, condition: Callable[[], T], seconds: float) -> T:
-    """Poll `condition` until it gives something true; Failed names `what` and the last error."""
-    deadline, last = time.monotonic() + seconds, ""
-    while time.monotonic() < deadline:
-        try:
-            if value := condition():
-                return value
-        except (CommandFailed, OSError, ValueError, KeyError) as error:
-            last = f" (last: {error})"
-        time.sleep(0.1)
-    raise Failed(f"{what}: not within {seconds:g} s{last}")
+def await_step[T](what: str, condition: Callable[[], T]) -> T:
+    """Return the first true value of `condition`. Failed names `what` and the last error."""
+    try:
+        return until(condition, what, START_WAIT_S, not_yet=NOT_YET)
+    except AssertionError as error:
+        raise Failed(str(error)) from None
 
 
 def free_net(size: int) -> int:
@@ -77,55 +77,26 @@ def free_net(size: int) -> int:
     )
 
 
-class Peer:
-    """One daemon with its own address and directory."""
+class Peer(Daemon):
+    """One daemon with its own address and directory. It shows how it is started and killed."""
+
+    programs = BIN
+    ready_s = START_WAIT_S
 
     def __init__(self, directory: Path, address: str) -> None:
-        self.directory = directory
-        self.address = address
-        self.url = f"http://{address}:{PORTS[0]}"
-        self.secret = directory / "state" / "auth"
-        self.config = directory / "gd2raft.toml"
-        self.log = directory / "daemon.log"
-        self.process: subprocess.Popen[bytes] | None = None
-        (directory / "bricks").mkdir(parents=True)
-        self.config.write_text(
-            f'localstatedir = "{directory}/state"\nrundir = "{directory}/run"\nlogdir = "{directory}/log"\nlogfile = "-"\n'
-            f'peeraddress = "{address}:{PORTS[1]}"\nclientaddress = "{address}:{PORTS[0]}"\n'
-            # The defaults would run this machine's hook scripts and answer its `gluster` command.
-            f'hooksdir = "{directory}/hooks"\nglusterdsocket = ""\n'
-        )
+        super().__init__(Loopback(address, directory), directory, directory / "daemon.log")
+        (directory / "bricks").mkdir()
+        # The defaults would run this machine's hook scripts and answer its `gluster` command.
+        self.configure(hooksdir=f"{directory}/hooks", glusterdsocket="")
 
-    def start(self) -> None:
-        words: list[str | Path] = [BIN / "gd2raft", "--config", self.config]
-        say(f"  $ {shown(words)} 2>> {self.log} &")
-        with self.log.open("ab") as log:
-            # It has its own session, so that Ctrl-C reaches only the demo, which stops the daemons
-            # in order.
-            self.process = subprocess.Popen(
-                words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
-            )
-        (self.directory / "daemon.pid").write_text(f"{self.process.pid}\n")
+    def launch(self, command: Command) -> None:
+        say(f"  $ {shown(command)} 2>> {self.log} &")
+        super().launch(command)
+        (self.directory / "daemon.pid").write_text(f"{self.pid}\n")
 
-    def wait_until_up(self) -> None:
-        wait_for(
-            f"the daemon on {self.address} answers (see {self.log})", self.answers, START_WAIT_S
-        )
-
-    def answers(self) -> bool:
-        if self.process is None or self.process.poll() is not None:
-            lines = self.log.read_text(errors="replace").strip().splitlines()
-            raise Failed(
-                f"the daemon on {self.address} exited: {lines[-1] if lines else 'its log is empty'}"
-            )
-        with HTTP.open(f"{self.url}/ping", timeout=2) as reply:
-            return bool(reply.status == 200)
-
-    def kill(self) -> None:
-        assert self.process is not None
-        say(f"  $ kill -9 {self.process.pid}")
-        self.process.kill()
-        self.process.wait(END_WAIT_S)
+    def crash(self) -> None:
+        say(f"  $ kill -9 {self.pid}")
+        self.kill()
 
 
 class Demo:
@@ -158,13 +129,7 @@ class Demo:
         return done.stdout
 
     def options(self, peer: int) -> tuple[str | Path, ...]:
-        return (
-            "--endpoints",
-            self.peers[peer].url,
-            "--secret-file",
-            self.peers[peer].secret,
-            "--mode=script",
-        )
+        return (*self.peers[peer].gd2_options, "--mode=script")
 
     def gd2(self, *words: str, peer: int = 0) -> None:
         """Run `gd2` against one peer, and show what it says."""
@@ -188,16 +153,11 @@ class Demo:
 
     def form_pool(self) -> None:
         say("\nWe start three daemons, each on its own address. A new daemon is a pool of one.")
-        for peer in self.peers:
-            peer.start()
-        for peer in self.peers:
-            peer.wait_until_up()
+        start_all(self.peers)
         say("\nThey become one pool.")
         for peer in self.peers[1:]:
             self.gd2("peer", "probe", peer.address)
-        wait_for(
-            "three voters", lambda: len(self.ask("cluster", "status")["voters"]) == 3, START_WAIT_S
-        )
+        await_step("three voters", lambda: len(self.ask("cluster", "status")["voters"]) == 3)
         self.gd2("peer", "list")
 
     def make_volume(self) -> None:
@@ -207,7 +167,7 @@ class Demo:
         bricks = [f"{peer.address}:{peer.directory}/bricks/b1" for peer in self.peers]
         self.gd2("volume", "create", "demo", "replica", "3", *bricks, "force")
         self.gd2("volume", "start", "demo")
-        wait_for("three bricks online", self.all_bricks, START_WAIT_S)
+        await_step("three bricks online", self.all_bricks)
         say("\nSeen from another peer:")
         self.gd2("volume", "status", "demo", peer=1)
 
@@ -217,7 +177,7 @@ class Demo:
         )
         self.mount_point.mkdir()
         source, log = f"{self.peers[0].address}:/demo", self.directory / "mount.log"
-        self.run("mount", "-t", "glusterfs", "-o", f"log-file={log}", source, self.mount_point)
+        self.run(*mount_command(source, self.mount_point, [f"log-file={log}"]))
         data = os.urandom(FILE_BYTES)
         (self.mount_point / "hello").write_bytes(data)
         copies = [
@@ -234,20 +194,19 @@ class Demo:
         say(
             "\nThe daemon that served this mount is killed. Bricks and mount keep running, and the other two daemons accept changes."
         )
-        victim.kill()
+        victim.crash()
         (self.mount_point / "while-it-is-away").write_text("written without it\n")
         say(
             f"    written and read back: {(self.mount_point / 'while-it-is-away').read_text().strip()!r}"
         )
         self.gd2("volume", "set", "demo", "performance.io-cache", "on", peer=1)
         say("\nAfter a restart, it adopts its running brick and receives the change.")
-        victim.start()
-        victim.wait_until_up()
-        wait_for("the restarted daemon has the change", self.change_known, START_WAIT_S)
-        after = wait_for("the bricks are adopted", self.all_bricks, START_WAIT_S)
+        victim.start().ready()
+        await_step("the restarted daemon has the change", self.change_known)
+        after = await_step("the bricks are adopted", self.all_bricks)
         if after != before:
             raise Failed(f"the pids of the bricks changed from {before} to {after}")
-        wait_for("the mount has the change", self.mount_has_switched, START_WAIT_S)
+        await_step("the mount has the change", self.mount_has_switched)
         self.gd2("volume", "info", "demo")
         say(
             f"    the same brick processes as before: {', '.join(map(str, sorted(after.values())))}"
@@ -293,7 +252,7 @@ class Demo:
         endpoints = ",".join(peer.url for peer in self.peers)
         say(
             f"\nTry these commands as root in another terminal, in {Path.cwd()}:\n"
-            f'    export GD2_ENDPOINTS={endpoints} GD2_AUTH_SECRET="$(cat {self.peers[0].secret})"\n'
+            f'    export GD2_ENDPOINTS={endpoints} GD2_AUTH_SECRET="$(cat {self.peers[0].state}/auth)"\n'
             f"    .venv/bin/gd2 status\n"
             f"    .venv/bin/gd2 cluster status\n"
             f"    .venv/bin/gd2 volume status demo        # then kill -9 a brick by its pid, and look again\n"
@@ -307,7 +266,7 @@ class Demo:
             "\nOpen the dashboard in a browser on this machine:\n"
             f"    Address: {first.url}/ui\n"
             "    User:    gd2\n"
-            f"    Secret:  {first.secret.read_text().strip()}"
+            f"    Secret:  {first.secret()}"
         )
 
     def suggest_curl(self, token_file: Path) -> None:
@@ -348,7 +307,7 @@ def perform(directory: Path, once: bool) -> int:
             signal.pause()
     except KeyboardInterrupt:
         return 0 if done else 130
-    except (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError) as error:
+    except (Failed, NotDone, OSError, ValueError, KeyError, subprocess.SubprocessError) as error:
         say(
             f"\nThe demo failed: {str(error) or type(error).__name__}\nThe logs stay in {directory} until ./dev clean."
         )

@@ -21,7 +21,6 @@ MARKS_OF_FILE = re.compile(r"^pytestmark = (\[[^]]*\]|.*)", re.MULTILINE)
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS[:2], help="run only the tests of this tier")
-    parser.addoption("--failed-to", type=Path, help="list the failed tests in this file")
 
 
 def plain_name(nodeid: str) -> str:
@@ -96,7 +95,3 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if reasons:
         listed = "; ".join(f"{count} because {reason}" for reason, count in reasons.most_common())
         terminalreporter.write_line(f"Skipped tests: {listed}.")
-    if file := terminalreporter.config.getoption("failed_to"):
-        failed = (report.nodeid for kind in ("failed", "error") for report in stats.get(kind, []))
-        names = set(map(plain_name, failed))
-        file.write_text("".join(f"{name}\n" for name in sorted(names)))

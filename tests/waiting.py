@@ -1,4 +1,4 @@
-"""`until` for tests that run in an event loop, which kit.waiting.until would block."""
+"""`until` for tests that run in an event loop, which the lab's `until` would block."""
 
 import asyncio
 import inspect

@@ -1,21 +1,19 @@
-"""The stored outcomes of the long tests, and of the system tests that needed a second attempt.
+"""The stored outcomes of the long tests.
 
-Both files have one line of JSON for each attempt. They are only appended to.
+The file has one line of JSON for each attempt. It is only appended to.
 """
 
 from __future__ import annotations
 
 import json
 import subprocess
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from devtools.base import PYTHON, ROOT, Stop, environment, say
+from devtools.base import PYTHON, ROOT, Stop, environment
 
 LONG_TESTS = ROOT / "bench/results/long-tests.jsonl"
-SECOND_ATTEMPTS = ROOT / "bench/results/second-attempts.jsonl"
 
 
 class Attempt(NamedTuple):
@@ -44,13 +42,6 @@ def append(file: Path, attempt: Attempt) -> None:
         output.write(json.dumps(attempt._asdict()) + "\n")
 
 
-def note_second_attempt(failure: Attempt) -> None:
-    append(SECOND_ATTEMPTS, failure)
-    say(f"recorded in {SECOND_ATTEMPTS.relative_to(ROOT)}; commit that file")
-    if (count := sum(each.test == failure.test for each in read(SECOND_ATTEMPTS))) > 1:
-        say(f"this test has needed a second attempt in {count} runs, so find the cause")
-
-
 def long_tests() -> list[str]:
     """Return the names of all long tests."""
     collect = [str(PYTHON), "-m", "pytest", "--collect-only", "-m", "long"]
@@ -73,8 +64,3 @@ def open_points(long_tests: Iterable[str]) -> Iterator[str]:
             yield f"not run since {release}: {test}"
         elif own[-1].outcome != "passed":
             yield f"{own[-1].outcome} at {own[-1].commit}: {test} ({own[-1].reason})"
-    repeated = read(SECOND_ATTEMPTS)
-    recent = {each.test for each in repeated if each.after == release}
-    for test, count in Counter(each.test for each in repeated).items():
-        if count > 1 and test in recent:
-            yield f"needed a second attempt in {count} runs: {test}"

@@ -4,25 +4,19 @@ from __future__ import annotations
 
 import os
 import shutil
-import signal
 import subprocess
 import tempfile
 from pathlib import Path
 
-from devtools import outcomes
 from devtools.base import (
     PYTHON,
     ROOT,
-    TOOLS,
     environment,
     run,
-    say,
 )
 
 CORES, WORKERS_MAX = os.cpu_count() or 2, 8
 SYSTEM_WORKERS = 2 * CORES + 1  # Real tests mostly wait. With more workers, their daemons starve.
-RERUNS_MAX = 10  # More failures than this are not chance.
-RERUN_RECORD = TOOLS / "rerun"  # Lists the tests that the last system run had to repeat.
 MEMORY = Path("/dev/shm")
 # In bytes. The tests' files need a fraction of it. Their daemons, bricks and mounts need the rest.
 MEMORY_FREE_MIN = 8 << 30
@@ -91,42 +85,3 @@ def names_later_tiers(words: list[str]) -> bool:
         return False
     collect = [str(PYTHON), "-m", "pytest", *words, "--collect-only", "-m", "not first"]
     return not subprocess.run(collect, cwd=ROOT, capture_output=True).returncode
-
-
-def run_system_tier(words: list[str]) -> int:
-    """Run the system tier, and then run the tests that failed once more in a new process."""
-    with tempfile.NamedTemporaryFile() as listing, tempfile.NamedTemporaryFile() as record:
-        options = ("--tier=system", f"--failed-to={listing.name}")
-        recorded = (*options, f"--record-to={record.name}")
-        code = run_to_its_end(*pytest_words(SYSTEM_WORKERS), *recorded, *words)
-        failures = {each.test: each for each in outcomes.read(Path(record.name))}
-        failed = Path(listing.name).read_text().splitlines()
-        if code == 0 and is_whole_tier(words) and not debian_option(words):
-            RERUN_RECORD.unlink(missing_ok=True)
-        # A name without "::" is a file that could not be imported.
-        if code != 1 or not 0 < len(failed) <= RERUNS_MAX or not all("::" in n for n in failed):
-            return code
-        if any("InternalErrorLogged" in each.reason for each in failures.values()):
-            say("a daemon has logged an internal error, so no test gets a second attempt")
-            return code
-        RERUN_RECORD.write_text("".join(f"{name}\n" for name in failed))
-        say("running the failed tests again in a new process")
-        code = run_to_its_end(*pytest_words(0), *options, *debian_option(words), *failed)
-        again = Path(listing.name).read_text().splitlines()
-    for name in failed:
-        second = "FAILED AGAIN" if name in again or code not in (0, 1) else "passed"
-        say(f"FAILED, then {second}: {name}")
-        if second == "passed" and name in failures:
-            outcomes.note_second_attempt(failures[name])
-    return code
-
-
-def run_to_its_end(*words: str | Path) -> int:
-    """Run pytest, and let it stop its daemons and unmount its volumes if ./dev is interrupted."""
-    process = subprocess.Popen(words, cwd=ROOT, env=environment(), process_group=0)
-    try:
-        return process.wait()
-    finally:
-        if process.poll() is None:
-            os.killpg(process.pid, signal.SIGINT)
-            process.wait()

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.admin import failures, faults, outcomes, precautions
+from bench.admin import failures, faults, outcomes, precautions, refusals
 from bench.admin.contents import Contents, Model
 from bench.admin.events import SECOND_SITE, Event, Kind, gd2, server_index
 from bench.admin.failures import Check, Failure
@@ -22,7 +22,8 @@ from bench.rig.pool import Done
 from gd2cli.problems import OUTCOME_UNKNOWN
 from gd2raft.core import model
 from gd2raft.core.copies.new_copies import unfilled
-from gd2raft.core.security import volume_authority
+from gd2raft.core.guards.harms import Kind as Harm
+from gd2raft.core.security import client_lists, volume_authority
 from gd2raft.features.bitrot.records import SIGNING, Signing
 
 BITROT = "features.bitrot"
@@ -44,6 +45,7 @@ class Planned(NamedTuple):
 
     event: Event
     dry_run: Done | None
+    needs_closed_files: bool = False
 
 
 class Administrator:
@@ -64,6 +66,8 @@ class Administrator:
         self.is_judging = False
         self._placeholders = Placeholders(sites)
         self._client_authority = ""
+        self._joined_with: dict[str, int] = {}
+        """The server that has used a token, by that token."""
         self.has_multiplexed = False
 
     @property
@@ -100,6 +104,7 @@ class Administrator:
             except Declined as reason:
                 self.say(f"{event}: declined, because {reason}")
         if not plans:
+            self.adjust_writers()
             return []
         self.adjust_writers(plans)
         before = self.observe()
@@ -117,6 +122,10 @@ class Administrator:
         if any(precautions.warns_of_open_files(outcome.done) for outcome in results):
             self.adjust_writers(limit=Mode.NO_OPEN_FILES)
         self.adjust_writers()
+        for outcome in results:
+            if accepting := refusals.way_out(outcome.event, outcome.done):
+                self.say("the refusal advises:")
+                self.perform([accepting])
         return results
 
     # Before an event
@@ -140,18 +149,74 @@ class Administrator:
             event = self._placeholders.filled(event)
         except Missing:
             raise Declined("an argument does not exist") from None
+        if harm := precautions.expected_harm(event, self.state, self.servers.client.address):
+            return self._plan_refusal(event, harm, group)
         self._check_care(event, group)
         if not self._can_wait(event, group):
             event = event._replace(words=tuple(w for w in event.words if w != "--wait"))
         for brick in filter(_BRICK_ON_BTRFS.fullmatch, event.words):
             self._prepare(brick)
         dry_run = self._gd2(event, "--dry-run", "--json")
-        if dry_run.returncode and precautions.warns_of_open_files(dry_run):
-            self.adjust_writers([Planned(event, dry_run)])
+        self._try_ways_out(event, dry_run, group)
+        needs_closed_files = precautions.warns_of_open_files(dry_run)
+        if dry_run.returncode and needs_closed_files:
+            # The files stay closed until the command has run, although the next dry run passes.
+            self.adjust_writers([Planned(event, dry_run, needs_closed_files)])
             dry_run = self._gd2(event, "--dry-run", "--json")
         if precautions.warns_of_outage(dry_run):
             raise Declined("it warns of an outage")
-        return Planned(event, dry_run)
+        return Planned(event, dry_run, needs_closed_files)
+
+    def _plan_refusal(self, event: Event, harm: Harm, group: Sequence[Event]) -> Planned:
+        """Let a harmful command be typed only if it is certain that it must be refused."""
+        if len(group) > 1 or self.is_disturbed or outcomes.has_standing_orders(self.state):
+            raise Declined("something else could end the reason for its refusal")
+        self.adjust_writers([Planned(event, None)])
+        dry_run = self._gd2(event, "--dry-run")
+        if refusals.is_for(dry_run, harm):
+            self._try_ways_out(event, dry_run, group)
+            return Planned(event, dry_run)
+        if harm is Harm.LOSS and not dry_run.returncode and self._would_drop_a_file(event):
+            return Planned(event, dry_run)  # Only the command itself searches the bricks.
+        if harm is Harm.SPLIT_BRAIN and not dry_run.returncode:
+            self._report_command(event, "it has two copies and no quorum, but is not refused")
+        if harm is Harm.MOUNTS and not dry_run.returncode and self._would_end_a_mount(event):
+            self._report_command(event, "it would end a running mount, but is not refused")
+        raise Declined(f"it would not be refused for the harm {harm}")
+
+    def _would_drop_a_file(self, removal: Event) -> bool:
+        """Look on the leaving bricks for one of the files that the writers never change."""
+        volume = self.state.view.volume(removal.words[2])
+        if volume is None or self.state.running_job(volume):
+            return False
+        bricks = set(self.state.bricks_of(volume)).intersection(removal.words)
+        directories = map(self.servers.brick_directory, bricks)
+        return any(file.stat().st_size for each in directories for file in each.glob("top-*/file"))
+
+    def _would_end_a_mount(self, removal: Event) -> bool:
+        for contents in self.model.volumes.values():
+            record = contents.record
+            is_pool_list = not removal.names() and client_lists.follows_pool(record)
+            is_affected = is_pool_list or precautions.concerns(removal, record)
+            is_open = client_lists.EVERYBODY in client_lists.of_volume(self.state.view, record)
+            if contents.mount and is_affected and not is_open:
+                return True
+        return False
+
+    def _try_ways_out(self, event: Event, dry_run: Done, group: Sequence[Event]) -> None:
+        """Check what a refusal for a harm advises, if nothing else can use a standing consent."""
+        is_undisturbed = len(group) == 1 and not self.is_disturbed and event.at != SECOND_SITE
+        refusal = refusals.read(dry_run)
+        if refusal is None or not is_undisturbed or outcomes.has_standing_orders(self.state):
+            return
+
+        def run(words: Sequence[str]) -> Done:
+            return self._gd2(event._replace(words=tuple(words)))
+
+        self.say(f"{str(event)[:170]}: trying the ways out of {', '.join(sorted(refusal.harms))}")
+        for text in refusals.faults(event, refusal, self.state, run):
+            self._report_command(event, text)
+        self.observe()
 
     def volumes_on(self, server: int) -> list[Contents]:
         written = (each for each in self.model.volumes.values() if each.has_writers)
@@ -211,17 +276,16 @@ class Administrator:
             busy = False
             are_moving = bool(state.running_job(record))
             lacks_brick = precautions.lacks_a_brick(state, record, self.servers.without_power)
-            for event, dry_run in plans:
+            for event, _, needs_closed_files in plans:
                 mode = min(mode, precautions.mode_during(event, record, state))
                 is_named = precautions.concerns(event, record)
                 is_affected = is_named or not event.names()
-                if is_affected and dry_run and precautions.warns_of_open_files(dry_run):
+                if is_affected and needs_closed_files:
                     mode = min(mode, Mode.NO_OPEN_FILES)
                 mounted &= not precautions.needs_unmount(event, record)
                 contents.has_signatures |= is_named and event.is_one_of("volume bitrot")
                 has_empty_brick |= is_named and event.is_one_of(*_EMPTYING)
                 if is_named and event.is_one_of("volume quota"):
-                    contents.lost_quota |= "disable" in event.words
                     contents.gained_quota |= "enable" in event.words
                 busy |= is_named or event.kind is Kind.POWER_LOSS
                 are_moving |= is_named and event.is_one_of(*precautions.MIGRATIONS, having="start")
@@ -302,8 +366,14 @@ class Administrator:
         if event.is_one_of("snapshot restore"):
             snapshot = next(each for each in before.snapshots() if each.name == event.words[2])
             self.model.restore(snapshot.volume, snapshot.id)
+        elif event.is_one_of("volume quota", having="disable"):
+            if contents := self.model.named(event.words[2]):
+                contents.note_disabled_quota()
         elif event.is_one_of("georep invite", "peer invite"):
             self._placeholders.token = max(_WORD.findall(outcome.done.stdout), key=len)
+        elif event.is_one_of("peer join"):
+            if self._joined_with.setdefault(event.words[2], event.at) != event.at:
+                self._report_command(event, "a second machine has joined with the same token")
         elif event.is_one_of("client certificate"):
             self.servers.clients.install_certificates(Path(event.words[-1]))
             authority = volume_authority.find(self.state.view)
@@ -322,6 +392,12 @@ class Administrator:
         is_undisturbed = is_alone and not self.is_disturbed and event.at != SECOND_SITE
         if is_undisturbed and not found:
             found += outcomes.faults_of_undisturbed(outcome, before, after)
-        subject = min(event.names(), default="")
+        harm = precautions.expected_harm(event, before, self.servers.client.address)
+        if harm and not refusals.is_for(outcome.done, harm):
+            found.append(f"it was not refused for the harm {harm}: {outcome.message}")
         for text in found:
-            self.report(Failure(Check.COMMAND, f"gd2 {event.command}: {text}", subject))
+            self._report_command(event, text)
+
+    def _report_command(self, event: Event, text: str) -> None:
+        subject = min(event.names(), default="")
+        self.report(Failure(Check.COMMAND, f"gd2 {event.command}: {text}", subject))

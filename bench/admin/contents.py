@@ -1,50 +1,49 @@
 """The model: what each volume and each snapshot must hold, and the writers that change it."""
 
 import contextlib
+import math
 import re
+import time
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple, cast
 
-from bench.admin import failures
+from bench.admin import caught_changes, failures
+from bench.admin.caught_changes import ObservedWriters
 from bench.admin.servers import Servers, Sites
 from bench.admin.state import State, is_started, type_of
-from bench.admin.writers import Mark, Mode, Writers
+from bench.admin.writers import Mark, Mode
 from bench.integrity import bricks, limits
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.limits import Limit
 from bench.integrity.pool import Finding, Pool
 from bench.integrity.tree import Tree
 from bench.rig.namespaces import RigError
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from gd2raft.core import model
 
 _DAMAGED_FILE = re.compile(r"'top-\d+/file' (has other contents|gave other bytes before it .*)$")
 _MOVE_CALL = re.compile(
     r"(rename|link) .*: (File exists|No such file or directory|Stale file handle)$", re.DOTALL
 )
-_QUOTA_RENAME = re.compile(r"rename .*: Invalid argument$", re.DOTALL)
 _UNMARKED_RENAME = re.compile(r"rename .*: No data available$", re.DOTALL)
 _NOT_CONNECTED = ": Transport endpoint is not connected"
 _NOT_FOUND = (": No such file or directory", ": Stale file handle")
 """A brick gives the second error if it lacks the directory too."""
+NEW_BRICKS_S = 60.0
+"""The longest time from a change of bricks to the end of a `quota disable` that meets it."""
+WAITING_S = 3.0
+"""A rename that lasts this long is taken to be waiting for the quota daemon."""
 SNAPSHOT_DAMAGE = limits.Limit(failures.DAMAGED_SNAPSHOT, _DAMAGED_FILE.match)
 
 
-def half_done(changed_names: Iterable[str]) -> limits.Limit:
-    """Only the first lookup of a name that was being changed is excused, and not its contents."""
-    errors = ("Transport endpoint is not connected", "Input/output error")
-    faults = {
-        f"{path!r} gave {error!r} before it was listed"
-        for path in changed_names
-        for error in errors
-    }
-    return limits.Limit(failures.HALF_DONE, faults.__contains__)
+def _places(volume: model.Volume) -> list[tuple[str, str, bool]]:
+    return [(brick.peer_id, brick.path, bool(brick.reset)) for brick in volume.bricks()]
 
 
 class Promise(NamedTuple):
     """The states that a copy of a volume may hold, and the rules that applied when it was made."""
 
-    writers: Writers
+    writers: ObservedWriters
     recording: int
     limits: tuple[Limit, ...]
     damaged: bool
@@ -59,7 +58,7 @@ class Contents(Cell):
     Only then do writers start. Each burst has new writers, so that no excuse outlasts it.
     """
 
-    workload: Writers
+    workload: ObservedWriters
     pool: Servers
 
     def __init__(
@@ -76,7 +75,8 @@ class Contents(Cell):
         self.damaged = False
         self.had_moves = False
         self.had_empty_brick = False
-        self.lost_quota = False
+        self._quota_rename_errors: set[str] = set()
+        self._bricks_changed_at = -math.inf
         self.gained_quota = False
         self.has_signatures = False
         self.known_crash = ""
@@ -104,6 +104,8 @@ class Contents(Cell):
             if places.get(brick.index) not in (None, (brick.peer_id, brick.path)):
                 self.expect_empty_brick()
         self.has_lost_bricks |= not places.keys() <= {brick.index for brick in record.bricks()}
+        if _places(record) != _places(self.record):
+            self._bricks_changed_at = time.monotonic()
         self.record = record
         self.kind = type_of(record)
 
@@ -141,7 +143,9 @@ class Contents(Cell):
             self.workload.retire()
         self._generations += 1
         seed = f"{self._seed}/{self.volume}/{self._generations}"
-        self.workload = cast(Writers, self.pool.clients.workload(self.mount, seed, self.kind, ()))
+        self.workload = cast(
+            ObservedWriters, self.pool.clients.workload(self.mount, seed, self.kind, ())
+        )
         self.has_writers = True
         if found is None:
             self.workload.populate()
@@ -152,7 +156,7 @@ class Contents(Cell):
         self.limits = []
         self.had_moves = False
         self.had_empty_brick = False
-        self.lost_quota = False
+        self._quota_rename_errors = set()
         self.gained_quota = False
         self.known_crash = ""
         self._had_offline_brick = False
@@ -182,6 +186,14 @@ class Contents(Cell):
         self.has_lost_bricks = True
         if self.kind.data_bricks and limits.DISPERSED_TIME not in self.limits:
             self.limits.append(limits.DISPERSED_TIME)
+
+    def note_disabled_quota(self) -> None:
+        """Allow the rename that is waiting now to fail, if the bricks have just changed."""
+        if not self.has_writers or time.monotonic() - self._bricks_changed_at > NEW_BRICKS_S:
+            return
+        if errors := self.workload.errors_of_waiting_rename():
+            time.sleep(WAITING_S)
+            self._quota_rename_errors |= errors & self.workload.errors_of_waiting_rename()
 
     @property
     def was_disturbed(self) -> bool:
@@ -255,7 +267,7 @@ class Contents(Cell):
                 self.limits_met[failures.FAILED_MOVE_CALL] = error
             elif self._may_miss_names() and error.endswith(_NOT_FOUND):
                 self.limits_met[failures.FAILED_LOOKUP] = error
-            elif self.lost_quota and _QUOTA_RENAME.match(error):
+            elif error in self._quota_rename_errors:
                 self.limits_met[failures.QUOTA_RENAME] = error
             elif self.gained_quota and _UNMARKED_RENAME.match(error):
                 self.limits_met[failures.UNMARKED_RENAME] = error
@@ -282,7 +294,7 @@ class Contents(Cell):
         if promise.damaged:
             self.limits.append(SNAPSHOT_DAMAGE)
         if self.kind.redundant and not self.kind.data_bricks:
-            self.limits.append(half_done(self.workload.changed_names(promise.recording)))
+            self.limits.append(caught_changes.HALF_DONE)
         what = f"snapshot {name}"
         source = f"/snaps/{name}/{volume}"
         try:

@@ -12,7 +12,7 @@ from bench.admin.failures import HOLDS_DISK, Check, Failure
 from bench.admin.servers import BTRFS_BRICKS, DEVICE, Servers
 from bench.admin.state import SHARED_STORAGE, is_started
 from bench.integrity.disks import STATE
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.core import model
 from gd2raft.core.restored_bricks.restored_copies import RESTORED_COPIES
 from gd2raft.core.security import volume_authority
@@ -20,8 +20,9 @@ from gd2raft.features.georep import records as georep
 from gd2raft.features.snapshot.records import SCHEDULES
 
 CLEAN_UP_S = 40.0
+RUN_DIRECTORIES = ("/run/gd2raft", "/run/gluster")
 PLACES = (
-    *(STATE, "/var/lib/gd2raft-georep", "/var/lib/glusterd", "/run/gd2raft", "/run/gluster"),
+    *(STATE, "/var/lib/gd2raft-georep", "/var/lib/glusterd", *RUN_DIRECTORIES),
     *(DEVICE, f"{BTRFS_BRICKS}/.gd2-copies"),
 )
 KEPT = {
@@ -37,7 +38,7 @@ KEPT = {
     rf"file {STATE}/alerts.json": "the peer's own record of alerts, which is empty now",
     rf"file {STATE}/brick-usage.json": "the daily samples, which forget a brick within an hour",
     rf"file {STATE}/checks/": "lists of problems, which are deleted by age",
-    r"file /run/gluster/((changelog-|\.)[0-9a-f]+\.sock|quotad\.socket) ": "GlusterFS leaves these until a reboot",
+    r"file /run/gluster/quotad\.socket ": "quotad serves all volumes, and leaves its socket",
     r"file /var/lib/glusterd/geo-replication/gsyncd_template": "gsyncd creates this empty file",
     r"file /run/gluster/.*\.dump\.": "the administrator has asked for these statedumps",
     r"mount /proc/sys/kernel/random/boot_id": "the rig gives a server a new boot id in this way",
@@ -46,6 +47,7 @@ KEPT = {
 """What may exist in an empty pool although it did not in the new one, with the reason."""
 _KEPT = re.compile("|".join(f"(?:{pattern})" for pattern in KEPT))
 _VARYING = re.compile(r"[0-9a-f-]{12,}|\d+")
+_OF_VOLUME = re.compile(rf"^(v\d+|{SHARED_STORAGE})(?![a-z])|[0-9a-f]{{32}}")
 _LOG_IN = "gd2geo-"
 
 
@@ -61,6 +63,8 @@ def inventory(servers: Servers) -> set[str]:
         own = [f"mount {mount.point}" for mount in servers.mounts(at)]
         own += [f"process {' '.join(argv)[:150]}" for argv in host.processes().values()]
         own += [f"file {path}" for place in PLACES for path in _files(host.path(place), place)]
+        for place in RUN_DIRECTORIES:
+            own += [f"directory {path}" for path in _volume_directories(host.path(place), place)]
         users = host.path("/etc/passwd").read_text().splitlines()
         own += [f"user {line.partition(':')[0]}" for line in users if line.startswith(_LOG_IN)]
         found.update(f"{item} on {host.name}" for item in own)
@@ -74,6 +78,13 @@ def inventory(servers: Servers) -> set[str]:
 def _files(root: Path, name: str) -> Iterator[str]:
     for directory, _, files in os.walk(root):
         yield from (f"{name}{directory.removeprefix(str(root))}/{file}" for file in files)
+
+
+def _volume_directories(root: Path, name: str) -> Iterator[str]:
+    """Yield the directories, even empty ones, that are named after a volume or a snapshot's id."""
+    for directory, _, _ in os.walk(root):
+        if _OF_VOLUME.search(os.path.basename(directory)):
+            yield f"{name}{directory.removeprefix(str(root))}"
 
 
 def leftovers(before: set[str], after: set[str]) -> list[str]:

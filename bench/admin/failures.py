@@ -54,7 +54,10 @@ _KNOWN_CRASHES = {
     DETACH_CRASH: re.compile(r"libc\.so.*\n(\S*/changelog\.so.*\n)+\S*\(xlator_notify\+"),
     SIGNER_CRASH: re.compile(r"gf_changelog_reborp_rpcsvc_notify|rpcsvc_get_program_vector_sizer"),
     ENABLE_CRASH: re.compile(
-        r"option bitrot using set value on.*op\(LOOKUP\).*libc\.so[^\n]+\n\S*/bitrot-stub\.so", re.S
+        # A brick also looks a name up for other calls, and then only the backtrace shows the lookup.
+        r"option bitrot using set value on(?=.*(op\(LOOKUP\)|\(default_lookup\+))"
+        r".*libc\.so[^\n]+\n\S*/bitrot-stub\.so",
+        re.S,
     ),
 }
 _LINES_BEFORE_CRASH = 3
@@ -95,6 +98,10 @@ def known_crashes(log: str, count: int) -> list[str]:
     (True, [])
     >>> known_crashes(known.replace("0x1)", "0x1) [0x7f]"), 1) == [ENABLE_CRASH]  # GlusterFS 11
     True
+    >>> for_mkdir = known.replace("LOOKUP", "MKDIR")
+    >>> traced = for_mkdir.replace("0x2)", "0x2)\n/libglusterfs.so.0(default_lookup+0x3)")
+    >>> known_crashes(for_mkdir, 1), known_crashes(traced, 1) == [ENABLE_CRASH]
+    ([], True)
     >>> known_crashes("option bitrot using set value on\n" + "later\n" * 3 + crash, 1)
     []
     """

@@ -13,7 +13,7 @@ from bench.integrity import second_site
 from bench.integrity.cell import WrongBytes
 from bench.rig.namespaces import RigError
 from bench.rig.ours import LOG
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.features.snapshot.records import Snapshot
 
 AGREEMENT_S = 60.0
@@ -40,6 +40,7 @@ class Inspection:
         self.check_data()
         self.check_logs()
         self.check_spec()
+        self.check_reports()
 
     # Check 1
 
@@ -172,6 +173,19 @@ class Inspection:
         if done.returncode:
             text = " ".join((done.stdout + done.stderr).split())[:400]
             self._report(Failure(Check.LOGS, f"the pool's own spec plans a change: {text}"))
+
+    def check_reports(self) -> None:
+        """Run the commands that report on whatever volumes, clients and history the pool has."""
+        names = [volume.name for volume in self._servers.state.volumes()]
+        reports = {"usage": names, "audit": [], "client list": []}
+        reports |= {f"volume mount-line {name}": [name] for name in names}
+        for command, expected in reports.items():
+            done = self._servers.gd2(*command.split(), check=False)
+            if done.returncode:
+                text = " ".join(done.stderr.split())[:300]
+                self._report(Failure(Check.LOGS, f"gd2 {command} fails: {text}"))
+            elif missing := [name for name in expected if name not in done.stdout]:
+                self._report(Failure(Check.LOGS, f"gd2 {command} does not show {missing[0]}"))
 
 
 def tracebacks(log: str) -> list[str]:

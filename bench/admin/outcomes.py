@@ -8,9 +8,11 @@ from typing import NamedTuple
 
 from bench.admin.events import Event
 from bench.admin.state import State
-from bench.rig.ours import Json
 from bench.rig.pool import Done
+from bench.rig.rest import Json
 from gd2cli.problems import CONFLICT, FAILED, NOT_FOUND, USAGE
+from gd2raft.core import audit
+from gd2raft.core.security import client_lists
 from gd2raft.features.snapshot.records import SCHEDULES
 
 CONFIGURATION = (
@@ -110,11 +112,22 @@ def faults_of_undisturbed(outcome: Outcome, before: State, after: State) -> Iter
     was_refused = code and (outcome.dry_run.returncode or not has_steps)
     if was_refused and changed:
         yield f"it was refused, but has changed {_described(min(changed), before, after)}"
+    if was_refused and client_lists.of_pool(before.view) != client_lists.of_pool(after.view):
+        yield "it was refused, but has changed the pool's list of clients"
+    if not code and changed and not _is_audited(before, after):
+        yield f"it is not in the audit trail, but has changed {min(changed)}"
+    if not code and changed and outcome.event.is_one_of("volume upgrade"):
+        yield f"it had nothing to do, but has changed {_described(min(changed), before, after)}"
     if not code and outcome.preview and not has_steps:
         yield from _differences(outcome.preview, changed, before, after)
         yield from _wrong_options(outcome, after)
     if not code and outcome.event.is_one_of("volume create") and "sets" in outcome.announced:
         yield from _wrong_places(outcome.announced, after)
+
+
+def _is_audited(before: State, after: State) -> bool:
+    known = {entry.position for entry in audit.newest_first(before.view)}
+    return any(entry.position not in known for entry in audit.newest_first(after.view))
 
 
 def has_standing_orders(state: State) -> bool:

@@ -10,6 +10,8 @@ from bench.admin.servers import Sites
 
 TOKEN, API_TOKEN, NEW_PATH, RECEIVER = "{token}", "{api-token}", "{new-path}", "{receiver}"
 """They stand for the latest invitation, an API token's id, an unused path and our web server."""
+CLIENT = "{client}"
+"""The address of the machine with the writers."""
 _BRICK = re.compile(r"\{(\w+)\.(\d+)\}")
 _SNAPSHOT = re.compile(r"\{(\w+)@(\d+)\}")
 _POOL_FILE = re.compile(r"\{(\w+):([\w.-]+)=(\w+)\}")
@@ -62,6 +64,8 @@ class Placeholders:
             if not self.token:
                 raise Missing
             return self.token
+        if word == CLIENT:
+            return self._sites.first.client.address
         if word == NEW_PATH:
             return str(self._new_path())
         return word.replace(RECEIVER, self._sites.receiver)

@@ -13,6 +13,7 @@ from bench.admin.writers import Mode
 from bench.rig.pool import Done
 from gd2raft.core import model
 from gd2raft.core.copies.new_copies import unfilled
+from gd2raft.core.guards.harms import Kind as Harm
 from gd2raft.core.volumes.stored_format import is_on
 
 OPEN_FILES = re.compile(r"a new graph|user\.protect-open-files")
@@ -34,6 +35,19 @@ def warns_of_open_files(done: Done) -> bool:
 
 def warns_of_outage(done: Done) -> bool:
     return OUTAGE in done.stdout + done.stderr
+
+
+def expected_harm(event: Event, state: State, client: str) -> Harm | None:
+    """Return the harm of a command that is typed only to see it refused."""
+    if event.is_one_of("client remove", having=client):
+        return Harm.MOUNTS
+    is_pair = event.is_one_of("volume create") and event.words[3:5] == ("replica", "2")
+    if is_pair and "accept-split-brain" not in event.words:
+        return Harm.SPLIT_BRAIN
+    is_removal = event.is_one_of("volume remove-brick") and "replica" not in event.words
+    if is_removal and gives_up_data(event, state) and _LOSS.isdisjoint(event.words):
+        return Harm.LOSS
+    return None
 
 
 def gives_up_data(event: Event, state: State) -> bool:
@@ -73,6 +87,8 @@ def mode_during(event: Event, volume: model.Volume, state: State) -> Mode:
     if not concerns(event, volume):
         return Mode.WRITING
     if event.is_one_of(*CHANGES_OF_ROLE):
+        return Mode.PAUSED
+    if gives_up_data(event, state):  # Open files must not be the reason for its refusal.
         return Mode.PAUSED
     is_careful = volume.options.get("user.careful-migration") != "off"
     if event.is_one_of(*MIGRATIONS, having="start") and not is_careful:

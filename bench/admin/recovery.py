@@ -16,9 +16,9 @@ from bench.admin.state import is_started
 from bench.advice.follower import DeadEnd, Follower
 from bench.integrity.cell import DAMAGED, OPEN_FILES, STUCK
 from bench.rig import machine
-from bench.rig.ours import Json
 from bench.rig.pool import Done
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.rest import Json
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.features.bitrot import unsigned
@@ -32,7 +32,8 @@ CRASHED = "PROCESS_CRASHED"
 NOT_FREED = "SPACE_NOT_FREED"
 UNSIGNED = "BITROT_UNSIGNED"
 SIGNER_RESTARTS, SIGNING_GRACE_S = 3, 60.0
-_CRASHES = re.compile(r"(peer\d+)\S* has crashed (?:once|(\d+) times).*; see (/\S+)$")
+_CRASHES = re.compile(r" ([\w.]+)\S* has crashed (?:once|(\d+) times).*; see (/\S+)$")
+"""The first group is a server's name, or the address of the first peer, which nobody has probed."""
 _WRONG_DATA = re.compile(r" \((contents|size|fragment|missing|split-brain)\)")
 HEAL_OPTIONS = ("cluster.self-heal-daemon", "cluster.disperse-self-heal-daemon")
 
@@ -135,12 +136,14 @@ class Recovery:
         """Excuse crashes if each one has the backtrace of a known fault."""
         what = finding["what"]
         if self._administrator.has_used_bitrot and (found := _CRASHES.search(what)):
-            log = self._servers.hosts[server_index(found[1])].path(found[3])
+            hosts = self._servers.hosts
+            at = next(at for at, host in enumerate(hosts) if found[1] in (host.name, host.address))
+            log = hosts[at].path(found[3])
             reasons = failures.known_crashes(log.read_text(errors="replace"), int(found[2] or 1))
             for reason in reasons:
                 self._administrator.model.excuse(reason, what)
             if reasons and "/bricks/" in found[3]:
-                for contents in self._administrator.volumes_on(server_index(found[1])):
+                for contents in self._administrator.volumes_on(at):
                     contents.known_crash = reasons[0]
             if reasons:
                 return

@@ -7,7 +7,7 @@ from bench.admin import failures
 from bench.admin.contents import Contents
 from bench.integrity import limits
 from bench.integrity.cell import named_repairs, printed_words
-from bench.rig.ours import Json
+from bench.rig.rest import Json
 
 _CHOICE = re.compile(r"`(gd2 volume repair .*?) --source BRICK`", re.DOTALL)
 

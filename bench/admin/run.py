@@ -24,7 +24,7 @@ from bench.admin.trace import Trace
 from bench.common import arguments, records, report
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 COMMANDS = 200
 REPLAYS = 12

@@ -21,9 +21,11 @@ from bench.integrity import disks
 from bench.integrity.disks import BRICKS, STATE, Disk
 from bench.integrity.pool import Client, Pool
 from bench.rig import machine, ours
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host, Rig
-from bench.rig.pool import GD2RAFT, PROGRAMS, Done
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.pool import GD2RAFT, Done
+from bench.rig.rest import Inside, Json, RestFailed, decoded, request
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.core import model
 from gd2raft.store.raft import snapshot
 
@@ -34,7 +36,7 @@ BRICK_DISK_SIZE = "64G"
 CERTIFICATE_PLACES = ("/usr/lib/ssl", "/etc/ssl")
 RECEIVER_PORT = 8080
 ANSWER_S = 90.0
-_REST_ERRORS = (OSError, http.client.HTTPException, ours.RestFailed)
+_REST_ERRORS = (OSError, http.client.HTTPException, RestFailed)
 
 
 class Mount(NamedTuple):
@@ -49,7 +51,7 @@ def has_snapshots(brick: model.Brick) -> bool:
 
 
 class AdminClient(Client):
-    module = "bench.admin.writers"
+    module = "bench.admin.caught_changes"
 
     def __init__(self, host: Host) -> None:
         super().__init__(host)
@@ -70,6 +72,7 @@ class Servers(Pool):
         self, hosts: Sequence[Host], client: AdminClient, rig: Rig, python_path: str
     ) -> None:
         super().__init__(GD2RAFT, hosts, client, rig)
+        self.admitted = (client.host.address,)
         self._environment = ["env", f"PYTHONPATH={python_path}"] if python_path else []
         self.state_disks = [Disk(host, STATE) for host in hosts]
         self.brick_disks = [Disk(host, BRICKS) for host in hosts]
@@ -112,13 +115,13 @@ class Servers(Pool):
         """Return the body of a peer's answer. Raises OSError, HTTPException or RestFailed."""
         host = self.hosts[self.reachable()[0] if at < 0 else at]
         secret = host.path(f"{STATE}/auth").read_text().strip()
-        with contextlib.closing(ours.Inside(host)) as connection:
-            return ours.request(connection, secret, "GET", path, None, host.name)
+        with contextlib.closing(Inside(host)) as connection:
+            return request(connection, secret, "GET", path, None, host.name)
 
-    def rest(self, method: str, path: str) -> ours.Json:
+    def rest(self, method: str, path: str) -> Json:
         assert method == "GET"
         with contextlib.suppress(*_REST_ERRORS):
-            return ours.decoded(self.request(path))
+            return decoded(self.request(path))
         return None
 
     def export(self, at: int = -1, consistency: str = "linearizable") -> State | None:

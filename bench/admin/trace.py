@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from bench.admin import events
 from bench.admin.events import Event, Kind
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 
 class Trace(NamedTuple):

@@ -99,16 +99,6 @@ class Writers(Workload):
         self._recordings.append(Recording([w.recorded_since(start) for w, start in pairs], []))
         return len(self._recordings) - 1
 
-    def changed_names(self, recording: int) -> set[str]:
-        """Return the names that were created, deleted or replaced during a recording."""
-        names = set[str]()
-        for history in self._recordings[recording].histories:
-            for before, after in itertools.pairwise(history):
-                names |= before.keys() ^ after.keys()
-                if before.keys() - after.keys():  # A rename can have replaced another file.
-                    names |= {name for name in after if before.get(name) != after[name]}
-        return names
-
     def retire(self) -> None:
         """Free the states that no recording needs. The writers must be paused."""
         self.start_recording()

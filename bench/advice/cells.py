@@ -11,10 +11,10 @@ from bench.advice.faults import FAULTS, NONE, PROBED, RENAMED, SAME, SINGLE, UNN
 from bench.advice.follower import DeadEnd, Follower, Harmful, is_well
 from bench.advice.lab import Lab
 from bench.advice.scenes import CROSSED, KINDS, SCENES, SETTLE_S, Plain
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Rig, RigError
-from bench.rig.ours import Json
-from bench.rig.pool import PROGRAMS
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.rest import Json
+from bench.rig.waiting import NotDone, wait_for
 
 PASSED, DEAD_END, HARMFUL, NOT_JUDGED = "passed", "dead end", "harmful", "not judged"
 NOTICE_S = 30.0

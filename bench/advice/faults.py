@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 
 from bench.advice.lab import Lab
 from bench.integrity.disks import XFS
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 NONE, SAME, RENAMED, PROBED = "none", "same-address", "new-name", "probed"
 """Whether there is a spare machine, and how it appears."""

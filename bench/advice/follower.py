@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Protocol
 
-from bench.rig.ours import Json
 from bench.rig.pool import Done
+from bench.rig.rest import Json
 
 POLL_S, STEADY_S, HEAL_S, PATIENCE_S, TOTAL_S = 1.0, 5.0, 60.0, 90.0, 600.0
 """Advice is followed once it is steady. Without new advice, the follower gives up after a while."""

@@ -13,10 +13,11 @@ from pathlib import Path
 
 from bench.advice.follower import is_well
 from bench.integrity.disks import BRICKS, SIZE, STATE, XFS, Disk
-from bench.rig import machine, ours
+from bench.rig import machine
 from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import COMMAND_S, GD2RAFT, Done, Pool
-from bench.rig.sides import wait_for
+from bench.rig.rest import Json, RestFailed, decoded, request_once
+from bench.rig.waiting import wait_for
 
 SPARE_DISK = "/var/spare"
 _UNMOUNT = f"""
@@ -66,13 +67,11 @@ class Lab(Pool):
         self.note(f"$ gd2 {' '.join(words)}: exit {done.returncode}\n{done.stdout}{done.stderr}")
         return done
 
-    def get(self, path: str) -> ours.Json:
+    def get(self, path: str) -> Json:
         """Return the survivor's answer, or None if the request fails."""
         host = self.hosts[self.survivor]
-        with contextlib.suppress(OSError, http.client.HTTPException, ours.RestFailed):
-            secret = host.path(f"{STATE}/auth").read_text().strip()
-            with contextlib.closing(ours.Inside(host)) as connection:
-                return ours.decoded(ours.request(connection, secret, "GET", path, None, host.name))
+        with contextlib.suppress(OSError, http.client.HTTPException, RestFailed):
+            return decoded(request_once(host, STATE, "GET", path))
         return None
 
     def await_recorded_loss(self) -> None:
@@ -96,7 +95,7 @@ class Lab(Pool):
 
     # The follower's console
 
-    def health(self) -> ours.Json:
+    def health(self) -> Json:
         return self.get("/v1/health")
 
     def type(self, arguments: list[str]) -> Done:

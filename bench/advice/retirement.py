@@ -12,7 +12,7 @@ from bench.advice.follower import DeadEnd, Harmful
 from bench.advice.lab import SPARE_DISK, Lab
 from bench.advice.scenes import SETTLE_S, Plain
 from bench.integrity.disks import BRICKS
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 FAULT = "retired-during-outage"
 SCENES = ("plain", "dispersed", "sized", "sized-distribute")

@@ -10,7 +10,7 @@ from bench.advice.lab import Lab
 from bench.advice.scenes import Dispersed, Plain
 from bench.integrity.disks import BRICKS, STATE
 from bench.rig import machine
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from gd2raft.brick import interrupted_writes
 
 MIB = 1 << 20

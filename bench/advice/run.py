@@ -18,8 +18,8 @@ from bench.advice import cells, faults
 from bench.advice.cells import CELLS, DEAD_END, HARMFUL, NOT_JUDGED, PASSED, Cell
 from bench.common import arguments, records, report
 from bench.rig import namespaces
-from bench.rig.pool import PROGRAMS
-from bench.rig.sides import NotDone
+from bench.rig.daemon import PROGRAMS
+from bench.rig.waiting import NotDone
 
 COMMANDS_MAX = 3
 """After one fault and with a spare, this many commands that change something must be enough."""

@@ -11,7 +11,7 @@ from bench.advice.lab import Lab
 from bench.integrity.disks import BRICKS, BTRFS, XFS
 from bench.integrity.pool import Mounter
 from bench.rig.namespaces import Host, RigError
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 FILES, SETTLE_S = 20, 180.0
 Files = dict[str, bytes]

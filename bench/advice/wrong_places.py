@@ -9,7 +9,7 @@ from bench.advice.faults import NONE, UNNOTICED, Fault
 from bench.advice.lab import SPARE_DISK, Lab
 from bench.integrity.disks import STATE
 from bench.rig import machine
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 EXPORT = "/var/pool.export"
 INVITATION = "recovered-pool.json"

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Literal
 
 from bench.rig.as_member import dial_as
+from bench.rig.daemon import PEER_PORT
 from bench.rig.namespaces import Host
-from bench.rig.ours import PEER_PORT
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from gd2raft.core.kv import ABSENT, Commit, Expect, Operation, Put, Result
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 from bench.chaos.pool import Daemon, Pool
 from bench.common.linearizability import Operation, Recorder
-from bench.rig.rest_client import RestClient, RestResponse
+from bench.rig.rest import RestResponse
+from bench.rig.rest_client import RestClient
 
 GENERATION_S = 60.0
 REGISTERS = 3

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from bench.chaos import lasting
 from bench.chaos.network import Link, both_ways
 from bench.chaos.pool import READY_S, Daemon, Pool
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 SLOW_S = ((0.0, 0.02), (0.0, 0.1), (0.05, 0.3))
 LOSS_PERCENT = (5, 20, 50)
@@ -230,7 +230,7 @@ def failing_disk(pool: Pool, daemon: Daemon, how: str) -> Iterator[str]:
         if daemon.disk_failed():  # A daemon with nothing to write does not notice.
             wait_for(
                 f"{daemon.host.name} stops after a failed {how} of its disk",
-                lambda: not daemon.running(),
+                lambda: not daemon.alive,
                 STOPS_WITHIN_S,
                 every=0.1,
             )
@@ -267,7 +267,7 @@ def fail_an_fsync_and_keep_its_pages(pool: Pool, dice: random.Random) -> Iterato
         pool.require_change([daemon], CRAWLS_WITHIN_S, "after a failed flush")
         daemon.kill()
     daemon.start()
-    wait_for(f"{daemon.host.name} starts after its reboot", daemon.ping, READY_S, every=0.1)
+    wait_for(f"{daemon.host.name} starts after its reboot", daemon.answers, READY_S, every=0.1)
 
 
 @contextlib.contextmanager

@@ -15,8 +15,9 @@ from typing import Any
 
 from bench.chaos.network import Link, both_ways
 from bench.chaos.pool import READY_S, Daemon, Pool
-from bench.rig import ours
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import RestFailed, decoded, request_once
+from bench.rig.waiting import NotDone, wait_for
 
 VOLUME = "guarded"
 BRICKS_MAX = 3
@@ -62,14 +63,10 @@ def _serves(daemon: Daemon) -> bool:
 
 def _call(daemon: Daemon, method: str, path: str, body: dict[str, Any] | None = None) -> Any:
     """Make a request that may take longer than a client's. Raises NotDone."""
-    secret = (daemon.state / "auth").read_text().strip()
-    with contextlib.closing(ours.Inside(daemon.host, HEALTH_S)) as connection:
-        try:
-            return ours.decoded(
-                ours.request(connection, secret, method, path, body, daemon.host.name)
-            )
-        except (ours.RestFailed, OSError, http.client.HTTPException) as error:
-            raise NotDone(f"{daemon.host.name} does not answer {method} {path}: {error}") from error
+    try:
+        return decoded(request_once(daemon.host, daemon.state, method, path, body, HEALTH_S))
+    except (RestFailed, OSError, http.client.HTTPException) as error:
+        raise NotDone(f"{daemon.host.name} does not answer {method} {path}: {error}") from error
 
 
 def _findings(daemon: Daemon) -> list[dict[str, Any]]:
@@ -177,7 +174,7 @@ def block_the_peer_port(pool: Pool, dice: random.Random) -> Iterator[str]:
     everyone = range(pool.size)
     links = [(a, b) for a in everyone for b in everyone if a != b]
     _wait_whole(pool)
-    with pool.network.dropping(links, f"tcp dport {ours.PEER_PORT}"):
+    with pool.network.dropping(links, f"tcp dport {PEER_PORT}"):
         time.sleep(NOTICED_S)
         _require_careful_advice(pool)
         yield "on all peers"

@@ -15,13 +15,15 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from bench.chaos.network import Network
 from bench.rig import ours
+from bench.rig.daemon import EXIT_S, start_all
+from bench.rig.machine_kinds import Command
 from bench.rig.namespaces import Host, Rig, RigError
-from bench.rig.ours import RestFailed
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.rest import RestFailed
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.store.raft.storage import WAL
 
 STATE_MIB = 192
@@ -64,15 +66,15 @@ class Daemon(ours.Peer):
     """
 
     call_s = CALL_S
+    ready_s = READY_S
 
     def __init__(self, host: Host, shim: Path, *, on_disk: bool, first: bool) -> None:
         super().__init__(host)
         self._first = first
-        state = self.directory / "state"
         if not on_disk:
-            state.mkdir()
-            host.run(["mount", "-t", "tmpfs", "-o", f"size={STATE_MIB}m,mode=700", "tmpfs", state])
-            self.state = host.path(str(state))
+            self.state.mkdir()
+            options = f"size={STATE_MIB}m,mode=700"
+            host.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", self.state])
         self._order = host.directory / "disk-order"
         self._failed = host.directory / "disk-order.failed"
         self._unwritten = host.directory / "disk-order.unwritten"
@@ -84,43 +86,41 @@ class Daemon(ours.Peer):
             },
             "LD_PRELOAD": str(shim),
             "CHAOS_DISK": str(self._order),
-            "CHAOS_STATE": str(state),
+            "CHAOS_STATE": str(self.state),
         }
         if sys.dont_write_bytecode:  # compiled once all the same, as an installed package is
             self._env["PYTHONPYCACHEPREFIX"] = str(host.directory.parent / "bytecode")
         self.life = 0
         self.wanted = False
 
-    def start(self) -> None:
+    def start(self) -> Self:
         self.life += 1
         self.wanted = True
-        super().start()
+        return super().start()
 
-    def launch(self, command: Any) -> None:
+    def launch(self, command: Command) -> None:
         if self._first:  # its session is a scheduling group of its own
             command = ["sh", "-c", 'echo -20 > /proc/self/autogroup; exec "$@"', "sh", *command]
-        self._process = self.host.popen(command, log=ours.LOG, env=self._env)
+        self.process = self.host.popen(command, log=ours.LOG, env=self._env)
 
     def cpu_s(self) -> float:
         """Return the daemon's CPU time since its start. Raises OSError if it has exited."""
-        fields = Path(f"/proc/{self._process.inner_pid}/stat").read_text().rsplit(")", 1)[1].split()
+        fields = Path(f"/proc/{self.pid}/stat").read_text().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def kill(self, how: signal.Signals = signal.SIGKILL) -> None:
-        """Kill the daemon, and wait until it has exited."""
+    def kill(self, sig: signal.Signals = signal.SIGKILL, seconds: float = EXIT_S) -> None:
+        """Kill the daemon. If it outlasts a gentler signal, SIGKILL follows without an error."""
         self.wanted = False
-        if how != signal.SIGKILL:
-            with contextlib.suppress(RigError):
-                self._process.send_signal(how)
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self._process.wait(ours.EXIT_S)
+        if sig != signal.SIGKILL:
+            with contextlib.suppress(NotDone):
+                super().kill(sig, seconds)
         super().kill()
 
     def pause(self) -> None:
-        self._process.send_signal(signal.SIGSTOP)
+        self.send_signal(signal.SIGSTOP)
 
     def go_on(self) -> None:
-        self._process.send_signal(signal.SIGCONT)
+        self.send_signal(signal.SIGCONT)
 
     def break_disk(self, how: str) -> None:
         """Break the disk. `how` is fsync, keep, write, slow, crawl or hang (see brokendisk.c)."""
@@ -158,14 +158,14 @@ class Daemon(ours.Peer):
 
     def fill_disk(self) -> None:
         """Leave no space at all on the file system of the state."""
-        with (self.state / BALLAST).open("wb", buffering=0) as file:
+        with (self.seen_state / BALLAST).open("wb", buffering=0) as file:
             for piece in (1 << 20, 4096):
                 with contextlib.suppress(OSError):
                     while True:
                         file.write(bytes(piece))
 
     def free_disk(self) -> None:
-        (self.state / BALLAST).unlink(missing_ok=True)
+        (self.seen_state / BALLAST).unlink(missing_ok=True)
 
     def back_up(self) -> Path:
         """Copy the state at one instant, as a snapshot of a virtual machine does."""
@@ -173,21 +173,21 @@ class Daemon(ours.Peer):
         shutil.rmtree(backup, ignore_errors=True)
         self.pause()
         try:
-            return Path(shutil.copytree(self.state, backup, symlinks=True))
+            return Path(shutil.copytree(self.seen_state, backup, symlinks=True))
         finally:
             self.go_on()
 
     def restore(self, backup: Path) -> None:
         """Replace the state of a daemon that is not running. The directory may be a mount point."""
-        for entry in self.state.iterdir():
+        for entry in self.seen_state.iterdir():
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
-        shutil.copytree(backup, self.state, symlinks=True, dirs_exist_ok=True)
+        shutil.copytree(backup, self.seen_state, symlinks=True, dirs_exist_ok=True)
 
     def repair(self) -> None:
         """Undo every fault of this daemon."""
         self.repair_disk()
         self.free_disk()
-        if self.running():
+        if self.alive:
             self.go_on()
         else:
             self.start()
@@ -231,11 +231,8 @@ class Pool:
             ]
             for daemon in self.daemons:
                 stack.callback(daemon.close)
-                daemon.start()
-            for daemon in self.daemons:
-                wait_for(f"{daemon.host.name} answers /ping", daemon.ping, READY_S, every=0.1)
-            for daemon in self.daemons[1:]:
-                self.join(daemon)
+            start_all(self.daemons)
+            self.daemons[0].probe(*self.daemons[1:])
             if self._voters:
                 self.daemons[0].call("POST", "/v1/cluster/voters", {"voters": self._voters})
             self._stack = stack.pop_all()
@@ -244,24 +241,19 @@ class Pool:
     def __exit__(self, *_: object) -> None:
         self._stack.close()
 
-    def join(self, daemon: Daemon) -> None:
-        """Add a daemon to the first daemon's pool."""
-        self.daemons[0].call("POST", "/v1/peers", {"addresses": [daemon.host.address]})
-
     def ask_any(
         self, daemons: list[Daemon], method: str, path: str, body: dict[str, Any] | None = None
     ) -> bool:
         """Return whether any of the daemons carried out the request."""
         for daemon in daemons:
             with contextlib.suppress(RestFailed, OSError, http.client.HTTPException):
-                daemon.forget_secret()
-                daemon.call(method, path, body)
+                daemon.ask(method, path, body)
                 return True
         return False
 
     def comes_back(self, daemon: Daemon, others: list[Daemon]) -> bool:
         """Probe the peer, and return whether it is a member. It may have a new identity."""
-        daemon.ping()
+        daemon.answers()
         # It restarts with an empty state, and may show old revisions until it has caught up.
         daemon.life += 1
         pools = {
@@ -279,7 +271,7 @@ class Pool:
         leaders = [
             status["leader"]
             for daemon in self.daemons
-            if daemon.running() and (status := daemon.status()) is not None
+            if daemon.alive and (status := daemon.status()) is not None
         ]
         ids = [daemon.id for daemon in self.daemons]
         known = [leader for leader in leaders if leader in ids]
@@ -337,7 +329,7 @@ class Pool:
 
     def fallen(self) -> list[Daemon]:
         """List the daemons that exited without being killed."""
-        return [daemon for daemon in self.daemons if daemon.wanted and not daemon.running()]
+        return [daemon for daemon in self.daemons if daemon.wanted and not daemon.alive]
 
     @staticmethod
     def kill(daemons: list[Daemon]) -> None:
@@ -345,7 +337,7 @@ class Pool:
         for daemon in daemons:
             daemon.wanted = False
             with contextlib.suppress(RigError):
-                daemon.process.kill()
+                daemon.send_signal(signal.SIGKILL)
         for daemon in daemons:
             daemon.kill()
 

@@ -12,8 +12,9 @@ from typing import NamedTuple
 
 from bench.chaos.clients import register_name
 from bench.chaos.pool import Daemon, Pool
-from bench.rig.rest_client import RestClient, RestResponse
-from bench.rig.sides import NotDone
+from bench.rig.rest import RestResponse
+from bench.rig.rest_client import RestClient
+from bench.rig.waiting import NotDone
 
 BACK_S = 60.0
 POLL_S = 0.02

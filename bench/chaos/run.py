@@ -29,7 +29,7 @@ from bench.common import arguments, report
 from bench.rig.namespaces import RigError
 from bench.rig.namespaces import why_not as no_rig
 from bench.rig.rest_client import ANSWER_S
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from gd2raft.daemon import safe_decoding
 
 REST_S = (0.5, 5.0)
@@ -244,7 +244,7 @@ class Chaos:
     def _fill(self, pool: Pool) -> None:
         if self._options.keys:
             hosts = [daemon.host for daemon in pool.daemons]
-            self._appenders.append(Appender("fill", hosts[0], hosts, pool.daemons[0].state))
+            self._appenders.append(Appender("fill", hosts[0], hosts, pool.daemons[0].seen_state))
             self._appenders[-1].fill(self._options.keys)
             self._say(f"{self._options.keys} keys are in the store")
 
@@ -292,7 +292,7 @@ class Chaos:
         end = self._began + 60 * self._options.minutes
         hosts = [daemon.host for daemon in pool.daemons]
         for host in hosts[:APPENDERS]:
-            self._appenders.append(Appender(host.name, host, hosts, pool.daemons[0].state))
+            self._appenders.append(Appender(host.name, host, hosts, pool.daemons[0].seen_state))
             args = (end, self._options.rate / APPENDS_SHARE)
             threads.append(
                 threading.Thread(
@@ -336,7 +336,7 @@ class Chaos:
     def _check_alive(self, pool: Pool) -> None:
         for daemon in pool.fallen():
             self._violate(
-                f"{daemon.host.name} exited unexpectedly ({daemon.process.returncode}): {daemon.log_tail()}"
+                f"{daemon.host.name} exited unexpectedly ({daemon.exit_code}): {daemon.log_tail()}"
             )
             daemon.start()
 

@@ -8,7 +8,6 @@ import hashlib
 import http.client
 from collections import defaultdict
 from collections.abc import Iterable
-from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
@@ -143,7 +142,7 @@ def states_on_disk(daemons: list[Daemon]) -> list[State]:
 
 def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
     """Apply a peer's log snapshot and its log, up to entry `last` or to the end."""
-    directory = next((Path(daemon.state) / "raft").glob("*/raft.wal")).parent
+    directory = next((daemon.seen_state / "raft").glob("*/raft.wal")).parent
     disk = RealDisk(directory)
     try:
         loaded = load(disk, daemon.id)

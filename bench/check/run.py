@@ -22,7 +22,9 @@ from bench.common import arguments, brick_files, report
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
-from bench.rig.sides import fresh_bricks, wait_for
+from bench.rig.rest import Json
+from bench.rig.sides import fresh_bricks
+from bench.rig.waiting import wait_for
 
 MIB = 1 << 20
 LARGE_FILES = 4
@@ -128,7 +130,7 @@ class Bench:
         self._pool.start(name)
         return [brick.path for brick in bricks]
 
-    def _check(self, volume: str, body: dict[str, ours.Json]) -> float:
+    def _check(self, volume: str, body: dict[str, Json]) -> float:
         self._peer.status()  # This drops a connection that the daemon has closed as idle.
         path, began = f"/v1/volumes/{volume}/check", time.monotonic()
         self._peer.call("POST", path, body)

@@ -17,7 +17,9 @@ from bench.commands.orders import Order, Orders
 from bench.commands.rounds import INFOS, OPTION, PEERS, VALUES, Round
 from bench.rig import ours, theirs
 from bench.rig.glusterd_rpc import GlusterdRefused
-from bench.rig.sides import BRICK, CLIENT, Brick, NotDone, Side, count, fresh_bricks, serving_ports
+from bench.rig.rest import RestFailed
+from bench.rig.sides import BRICK, CLIENT, Brick, Side, count, fresh_bricks, serving_ports
+from bench.rig.waiting import NotDone
 from gd2raft.process.mount import SHARED_S
 
 LOOKS = 5
@@ -126,7 +128,7 @@ class EveryCommand(Round):
 
         glusterd refuses with "Brick ops failed" while a process that it queries starts or stops.
         """
-        with contextlib.suppress(GlusterdRefused, ours.RestFailed):
+        with contextlib.suppress(GlusterdRefused, RestFailed):
             return tell(self.side, order)
         return None
 

@@ -23,7 +23,7 @@ class Typed(NamedTuple):
 
 
 INFO = Typed("volume info V", "GET /v1/volumes/V")
-READS = (
+COMMON_READS = (
     INFO,
     Typed("volume list", "GET /v1/volumes"),
     Typed("volume info", "GET /v1/volumes"),
@@ -37,11 +37,31 @@ READS = (
     Typed("volume heal V info"),
     Typed("volume heal V statistics heal-count", "GET /v1/volumes/V/heal-count"),
     Typed("snapshot list"),
-    *(
-        Typed(words, is_stock=False)
-        for words in ("status", "health", "events", "usage", "cluster status", "client list")
-    ),
+    Typed("status", is_stock=False),
+    Typed("health", "GET /v1/health", is_stock=False),
+    Typed("events", is_stock=False),
+    Typed("usage", "GET /v1/usage", is_stock=False),
+    Typed("cluster status", is_stock=False),
+    Typed("client list", is_stock=False),
 )
+FEATURE_READS = (
+    Typed("snapshot config", "GET /v1/snapshots/config"),
+    Typed("volume top V open", "GET /v1/volumes/V/top/open"),
+    Typed("zone list", "GET /v1/zones", is_stock=False),
+    Typed("device list", "GET /v1/devices", is_stock=False),
+    Typed("peer disks", "GET /v1/disks", is_stock=False),
+    Typed("peer drain status", "GET /v1/drain", is_stock=False),
+    Typed("volume check V status", is_stock=False),
+    Typed("volume kept V", is_stock=False),
+    Typed("job list", "GET /v1/jobs", is_stock=False),
+    Typed("alert list", "GET /v1/alerts", is_stock=False),
+    Typed("georep status", "GET /v1/geo-replication", is_stock=False),
+    Typed("share list", "GET /v1/smb/shares", is_stock=False),
+    Typed("audit", "GET /v1/audit", is_stock=False),
+    Typed("spec", "GET /v1/pool-file", is_stock=False),
+)
+"""One read of each further feature that needs no set-up. Only the larger pool runs them."""
+READS = (*COMMON_READS, *FEATURE_READS)
 SET = Typed(
     f"volume set V {OPTION} {VALUES[0]}",
     f'POST /v1/volumes/V/options {{"options": {{"{OPTION}": "{VALUES[0]}"}}}}',

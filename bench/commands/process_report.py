@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from bench.commands.process_orders import CHANGES, INFO, READS, SET, Typed
-from bench.commands.processes import CLICK, CURL, GD2, GLUSTER, GLUSTERD, SIZES, name_of
+from bench.commands.processes import CLICK, CURL, GD2, GLUSTER, GLUSTERD, SIZES, name_of, sizes_of
 from bench.common import report
 from bench.common.report import Comparison, Samples
 
@@ -26,7 +26,7 @@ class Contest(NamedTuple):
         return f"{self.ours} against {self.theirs}"
 
     def compared(self, samples: Samples) -> Comparison:
-        named = {name_of(typed, size): typed for typed in self.commands for size in SIZES}
+        named = {name_of(typed, size): typed for typed in self.commands for size in sizes_of(typed)}
         order = sorted(named, key=lambda name: -samples.ratio(name, self.ours, self.theirs))
         goals = {name: self.goals[typed] for name, typed in named.items() if typed in self.goals}
         return Comparison(samples, (self.ours, self.theirs), order, goals)
@@ -38,7 +38,8 @@ CONTESTS = (
         GLUSTER, GLUSTERD, (*STOCK_READS, *CHANGES), dict.fromkeys(STOCK_READS, 1.2) | {SET: 0.5}
     ),
     Contest(GD2, GLUSTERD, (*STOCK_READS, *CHANGES)),
-    Contest(CURL, GLUSTERD, [typed for typed in (*READS, *CHANGES) if typed.rest]),
+    Contest(CURL, GLUSTERD, [typed for typed in (*STOCK_READS, *CHANGES) if typed.rest]),
+    Contest(CURL, GD2, [typed for typed in READS if typed.rest and not typed.is_stock]),
 )
 
 

@@ -15,12 +15,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.commands.every_command import words_of
-from bench.commands.process_orders import CHANGES, READS, Typed
+from bench.commands.process_orders import CHANGES, FEATURE_READS, READS, Typed
 from bench.commands.rounds import CHECK_DEADLINE_S, PAUSE_S
 from bench.common.report import Samples
 from bench.rig import ours, theirs
 from bench.rig.namespaces import Host
-from bench.rig.sides import Side, at_rest, fresh_bricks, wait_for
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.sides import Side, at_rest, fresh_bricks
+from bench.rig.waiting import wait_for
 
 GD2, GLUSTER, CURL, GLUSTERD, CLICK = "gd2", "gluster", "curl", "glusterd", "import click"
 STOPWATCH = """
@@ -44,6 +46,10 @@ class Size(NamedTuple):
 
 
 SIZES = (Size(1, 1), Size(60, 4))
+
+
+def sizes_of(typed: Typed) -> Sequence[Size]:
+    return SIZES[-1:] if typed in FEATURE_READS else SIZES
 
 
 def name_of(typed: Typed, size: Size) -> str:
@@ -85,6 +91,7 @@ class Typist:
             create = ["create", self._volume, "replica", "3", *words_of(bricks), "force"]
             for words in (create, ["start", self._volume]):
                 side.hosts[0].run(["gluster", "--mode=script", "volume", *words])
+            self._mine.reconnect()  # The daemon has closed the idle connection if that took long.
             for number in range(self._volumes + 1, size.volumes):
                 side.create(f"idle{number}", fresh_bricks(side.hosts, f"idle{number}"))
             heal = ["gluster", "volume", "heal", self._volume]
@@ -103,6 +110,8 @@ class Typist:
         self._mine.reconnect()
         self._settle()
         for typed in READS:
+            if size not in sizes_of(typed):
+                continue
             for interface in interfaces:
                 self._time(samples, interface, typed, size)
             floor = [sys.executable, "-c", CLICK]
@@ -134,7 +143,7 @@ class Typist:
 
     def _curl(self, request: str) -> list[str]:
         method, path, *body = self._filled(request).split(maxsplit=2)
-        url = f"https://{self._mine.hosts[0].address}:{ours.CLIENT_PORT}{path}"
+        url = f"https://{self._mine.hosts[0].address}:{CLIENT_PORT}{path}"
         words = ["curl", "-sS", "--fail-with-body", "--noproxy", "*", "-X", method, url]
         words += ["--cacert", "/run/gd2raft/ca.pem", "-H", f"@{self._header_file}"]
         return [*words, "--json", *body] if body else words

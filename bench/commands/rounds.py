@@ -5,17 +5,8 @@ import time
 from collections.abc import Callable
 
 from bench.common.report import Samples
-from bench.rig.sides import (
-    BRICK,
-    CLIENT,
-    NotDone,
-    Side,
-    at_rest,
-    count,
-    fresh_bricks,
-    serving_ports,
-    wait_for,
-)
+from bench.rig.sides import BRICK, CLIENT, Side, at_rest, count, fresh_bricks, serving_ports
+from bench.rig.waiting import NotDone, wait_for
 
 PEERS = 3
 SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"

@@ -17,8 +17,10 @@ from typing import Any, Protocol, Self
 from bench.commit import etcd_tls
 from bench.common import kernel
 from bench.common.report import ROOT
-from bench.rig.ours import CLIENT_PORT, PEER_PORT, binary, settings, token
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.daemon import PEER_PORT, settings
+from bench.rig.ours import binary
+from bench.rig.rest import CLIENT_PORT, token
+from bench.rig.waiting import NotDone, wait_for
 
 NETWORK = "127.26"
 SIZE = 3

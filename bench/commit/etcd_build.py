@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 VERSION = "3.7.4"
 MODULE = "go.etcd.io/etcd/server/v3"

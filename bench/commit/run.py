@@ -25,7 +25,7 @@ from bench.commit.commit_load import VALUE_BYTES
 from bench.commit.commit_sides import Etcd, Ours, Servers, daemon_of_commit
 from bench.common import arguments, report
 from bench.rig.ours import why_not
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CONCURRENCY = (1, 16, 256)
 GOALS = {

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -9,8 +10,8 @@ from typing import Any
 lazy from selenium.webdriver.chrome.webdriver import WebDriver
 lazy from selenium.webdriver.remote.webelement import WebElement
 
-from bench.rig.ours import CLIENT_PORT
-from bench.rig.sides import wait_for
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import NotDone, wait_for
 
 DRIVER = Path("/usr/bin/chromedriver")
 FLAGS = (
@@ -35,13 +36,26 @@ def open_page() -> Iterator[Page]:
     from selenium.webdriver.chrome.service import Service
     from selenium.webdriver.chrome.webdriver import WebDriver
 
+    # A new link's IPv6 address becomes valid after a second or two, and Chromium aborts all
+    # requests when an address changes.
+    wait_for("no address is tentative", lambda: not _tentative_addresses(), every=0.1)
     options = Options()
     for flag in (*FLAGS, *(["no-sandbox"] if os.geteuid() == 0 else [])):
         options.add_argument(f"--{flag}")
     options.accept_insecure_certs = True  # from the pool's own CA
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     with WebDriver(options, Service(str(DRIVER))) as browser:
-        yield Page(browser)
+        try:
+            yield Page(browser)
+        except NotDone as error:
+            console = browser.get_log("browser")  # type: ignore[no-untyped-call]
+            lines = [line["message"] for line in console]
+            error.add_note("\n".join([f"The console of {browser.current_url}:", *lines]))
+            raise
+
+
+def _tentative_addresses() -> bytes:
+    return subprocess.check_output(["ip", "-6", "address", "show", "up", "tentative"])
 
 
 class Page:

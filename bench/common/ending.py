@@ -7,7 +7,7 @@ import contextlib
 import signal
 from collections.abc import Iterator
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Sequence
 
 from bench.rig.ours import Peer
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 AWAY_S = (0.1, 2.0)
 BACK_S = 90.0
@@ -42,9 +42,9 @@ class Killer(threading.Thread):
 
     def _once(self) -> None:
         for peer in self.peers:
-            if not peer.running():
+            if not peer.alive:
                 self._violate(
-                    f"{peer.host.name} exited unexpectedly ({peer.process.returncode}): {peer.log_tail()}"
+                    f"{peer.host.name} exited unexpectedly ({peer.exit_code}): {peer.log_tail()}"
                 )
                 peer.start()
         victims = self._choose()
@@ -56,7 +56,9 @@ class Killer(threading.Thread):
         for peer in victims:
             peer.start()
         for peer in victims:
-            wait_for(f"{peer.host.name} answers again after kill -9", peer.ping, BACK_S, every=0.1)
+            wait_for(
+                f"{peer.host.name} answers again after kill -9", peer.answers, BACK_S, every=0.1
+            )
 
     def _choose(self) -> list[Peer]:
         thrown = self._dice.random()

@@ -15,8 +15,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from bench.rig.ours import Peer
-from bench.rig.rest_client import RestClient, RestResponse
-from bench.rig.sides import NotDone
+from bench.rig.rest import RestResponse
+from bench.rig.rest_client import RestClient
+from bench.rig.waiting import NotDone
 
 ANSWER_S = 30.0
 COMMAND_S = 20

@@ -15,11 +15,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Protocol
 
-from bench.rig import ours
 from bench.rig.namespaces import RigError
-from bench.rig.sides import NotDone
+from bench.rig.rest import RestFailed
+from bench.rig.waiting import NotDone
 
-FAILURES = (NotDone, RigError, ours.RestFailed, OSError, http.client.HTTPException)
+FAILURES = (NotDone, RigError, RestFailed, OSError, http.client.HTTPException)
 SHOWN_MAX = 20
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from bench.common import report
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 QUOTED_MAX = 240
 

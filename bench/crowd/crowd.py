@@ -27,8 +27,9 @@ from bench.common import kernel
 from bench.crowd import traces
 from bench.crowd.board import Board
 from bench.crowd.zygote import CLOSE_UNUSED
-from bench.rig.ours import CLIENT_PORT, RestFailed, decoded, request, settings
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.daemon import settings
+from bench.rig.rest import CLIENT_PORT, RestFailed, decoded, request
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.config import Config
 from gd2raft.process.manager import short_rundir
 
@@ -225,7 +226,7 @@ class Crowd:
         place, address = self.place(number), self.address(number)
         place.mkdir()
         (place / "gd2raft.toml").write_text(
-            settings(place, address, "WARNING")
+            settings(place, address, loglevel="WARNING")
             + f'hooksdir = "{place}/hooks"\nglusterdsocket = ""\n'
             + f"timeoutmultiplier = {self.timeout_multiplier}\n" * (self.timeout_multiplier > 1)
         )

@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from bench.rig.ours import CLIENT_PORT, RestFailed, request, settings
+from bench.rig.daemon import settings
+from bench.rig.rest import CLIENT_PORT, RestFailed, request
 
 READY_S = 30.0
 EVERY_S = 0.05
@@ -48,7 +49,7 @@ def live_once(directory: Path, addresses: tuple[str, str]) -> None:
 def _configured(place: Path, address: str) -> Path:
     place.mkdir(parents=True)
     path = place / "gd2raft.toml"
-    path.write_text(settings(place, address, "WARNING") + 'glusterdsocket = ""\n')
+    path.write_text(settings(place, address, loglevel="WARNING", glusterdsocket=""))
     return path
 
 

@@ -14,7 +14,7 @@ from bench.diagnose import work
 from bench.diagnose.site import TYPES, Volume
 from bench.outage.faults import disk_throttled
 from bench.rig.namespaces import Host, RigError
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 PAUSE_S, FILL_S = 0.08, 7.0
 SOUND = "sound"

@@ -13,7 +13,8 @@ from bench.rig import ours
 from bench.rig.bare_pool import BarePool
 from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import GD2RAFT
-from bench.rig.sides import wait_for
+from bench.rig.rest import Json
+from bench.rig.waiting import wait_for
 
 SERVERS = 3
 TYPES = {
@@ -33,7 +34,7 @@ class Site(BarePool):
         self.network = network
         self.clients = rig.hosts[SERVERS:]
 
-    def diagnose(self, volume: str, at: int = 0) -> ours.Json:
+    def diagnose(self, volume: str, at: int = 0) -> Json:
         return json.loads(self.gd2("volume", "diagnose", volume, "--json", at=at).stdout)
 
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 WAIT_S = 60.0
 Work = Generator[None]

@@ -26,7 +26,7 @@ from bench.outage import faults, pools
 from bench.outage.pools import DEADLINE_S, HOSTS
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 VOLUMES = {**pools.VOLUMES, "distributed": (), "sharded": ("replica", "3")}
 SITUATION_S = 360.0

@@ -5,8 +5,9 @@ import re
 from pathlib import Path
 
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
+from bench.rig import mounts
 from bench.rig.namespaces import Host
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from gd2raft.core.options.protections import HIDE_META
 from gd2raft.core.options.read_mostly import GROUP
 
@@ -26,10 +27,9 @@ class OurPool(Gd2raftPool):
 
 def mounted(pool: OutagePool, host: Host, volume: str, options: str = "defaults") -> Path:
     """Mount a volume on the host, and return the path under which this process reaches it."""
-    (target := pool.mount_point(host, volume)).mkdir()
     source = f"{pool.peers[0].address}:/{volume}"
-    host.run(["mount", "-t", "glusterfs", "-o", options, source, target])
-    await_bricks(mount := host.path(str(target)), len(pool.peers))
+    mount = mounts.mount(host, source, pool.mount_point(host, volume), options)
+    await_bricks(mount, len(pool.peers))
     return mount
 
 

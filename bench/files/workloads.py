@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from bench.files import database
 from bench.rig.namespaces import Host
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 DIRECTORIES = 10
 EXPIRY_S = 2.2

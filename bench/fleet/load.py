@@ -12,8 +12,8 @@ from pathlib import Path
 
 from bench.crowd.crowd import CALL_S
 from bench.fleet.pool import VOTERS, FleetPool
-from bench.rig.ours import CLIENT_PORT
-from bench.rig.sides import NotDone
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import NotDone
 
 WRITERS, WRITE_PAUSE_S = 2, 0.2
 AT_ONCE = ("/metrics", "/v1/health", "/v1/capacity", "/v1/volumes", "/v1/peers", "/v1/devices")
@@ -40,6 +40,30 @@ def usual_commands(pool: FleetPool, name: str) -> list[list[str]]:
         ["volume", "stop", name, "--yes"],
         ["volume", "delete", name, "--yes"],
     ]
+
+
+def stock_reads(pool: FleetPool) -> list[list[str]]:
+    """Return the arguments of `gluster`, which can only read on the client port."""
+    volume = pool.fleet.volumes[1].name
+    return [
+        ["peer", "status"],
+        ["volume", "list"],
+        ["volume", "info", volume],
+        ["volume", "status", volume, "detail"],
+    ]
+
+
+def run_gluster(pool: FleetPool, number: int, arguments: list[str]) -> None:
+    """Run the stock command against a voter. Raises NotDone if it fails."""
+    log = pool.crowd.place(number) / "cli.log"
+    flags = ["--mode=script", f"--remote-host={pool.crowd.address(number)}", f"--log-file={log}"]
+    done = subprocess.run(
+        ["gluster", *flags, *arguments], capture_output=True, text=True, timeout=CALL_S
+    )
+    if done.returncode:
+        raise NotDone(
+            f"gluster {' '.join(arguments)} failed: {(done.stderr or done.stdout)[-500:]}"
+        )
 
 
 def run_gd2(pool: FleetPool, number: int, arguments: list[str]) -> None:

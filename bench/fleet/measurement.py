@@ -15,8 +15,8 @@ from bench.common.findings import Findings
 from bench.crowd.crowd import Crowd
 from bench.fleet import diffs, load, routes, zone_reads
 from bench.fleet.pool import VOTERS, FleetPool
-from bench.rig.ours import token
-from bench.rig.sides import NotDone
+from bench.rig.rest import token
+from bench.rig.waiting import NotDone
 from gd2raft.daemon.monitoring.loop_stalls import VOTER_TICK_S, WINDOW_S
 from gd2raft.daemon.monitoring.metrics import LONGEST_STALL
 
@@ -113,6 +113,9 @@ class Measurement(Findings):
             command = partial(load.run_gd2, pool, self._leader, words)
             name = " ".join(word for word in words if "/" not in word)
             self.commands.append(self._timed(phase, f"gd2 {name}", command))
+        for words in load.stock_reads(pool):
+            command = partial(load.run_gluster, pool, self._leader, words)
+            self.commands.append(self._timed(phase, f"gluster {' '.join(words)}", command))
 
     def _timed(self, phase: str, what: str, action: Callable[[], None]) -> Timing:
         crowd = self._pool.crowd

@@ -14,7 +14,8 @@ from bench.crowd.crowd import CALL_S, Crowd
 from bench.fleet.answers import Answers
 from bench.fleet.state import Fleet, Records, zone_of
 from bench.peers.stand_ins import StandIns
-from bench.rig.ours import CLIENT_PORT, PEER_PORT, request
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT, request
 from gd2raft.core import model
 from gd2raft.store.raft import snapshot
 

@@ -65,7 +65,7 @@ def _write_docs(
         "Three voters are real daemons with default timeouts and ordinary priority. The other peers are **simulated** by one thread. "
         "They hold leases, and answer queries for capacity, brick status, heal counts, open files and a zone's copies over TLS. "
         "A follower answers a relayed query for the peers below it, which saves one hop. They refuse other queries and run no steps.",
-        f"The leader answers every GET route of the OpenAPI document ({len(measured.reads) // 2} requests, one at a time) and the usual commands. "
+        f"The leader answers every GET route of the OpenAPI document ({len(measured.reads) // 2} requests, one at a time) and the usual commands of `gd2` and reads of `gluster`. "
         f"This is repeated with one zone offline, `HEAL_PENDING` on the surviving bricks of its volumes, and {load.WRITERS} clients that change volumes. "
         "A route about a snapshot, a job or another thing that the pool lacks answers 404. `volume diagnose` watches for a requested time, so only its stall counts.",
         f"The stall is the voters' own metric plus its resolution of {VOTER_TICK_S:g} s, which makes it an upper bound. The time of a command includes `gd2` itself.",

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any, NamedTuple, cast
 
-from bench.rig.ours import token
+from bench.rig.rest import token
 from gd2raft.commands.create_request import VolumeCreate
 from gd2raft.core import model
 from gd2raft.core.kv import KeyValueState

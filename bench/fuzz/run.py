@@ -21,7 +21,8 @@ from pathlib import Path
 from bench.common import arguments, report
 from bench.fuzz.parsers import CALL, PARSERS, PEER_CALL, Parser, Shape, mutated
 from bench.rig import ours
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.rest import token
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.sunrpc.records import frame
 
 HOST = "127.0.0.1"
@@ -152,7 +153,7 @@ def _samples(daemon: Daemon) -> list[tuple[int, bytes]]:
     post = b"POST /ui/session HTTP/1.1\r\nHost: x\r\nOrigin: http://x\r\n"
     reads = [
         f"GET {path}?{query} HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 10.0.0.1\r\n"
-        f"Cookie: gd2raft=e30.e30.AA\r\nAuthorization: Bearer {ours.token(secret, 'GET', path)}\r\n\r\n"
+        f"Cookie: gd2raft=e30.e30.AA\r\nAuthorization: Bearer {token(secret, 'GET', path)}\r\n\r\n"
         for path, query in (("/v1/events", "since=1&limit=2"), ("/volumes", ""), ("/ui/api.js", ""))
     ]
     for_clients = [

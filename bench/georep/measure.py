@@ -12,7 +12,7 @@ from bench.georep import sessions, trees
 from bench.rig import machine
 from bench.rig.namespaces import Host
 from bench.rig.pool import GD2RAFT, Pool
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 FILE_BYTES = 4096
 ARRIVAL_S, POLL_S = 180.0, 0.05

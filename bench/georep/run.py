@@ -18,7 +18,7 @@ from bench.georep.measure import Pair
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import RigError
 from bench.rig.pool import GD2RAFT, GLUSTERD, pools
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 GOAL = 0.5
 DIFFERENCES_SHOWN = 10

@@ -3,7 +3,7 @@
 import json
 
 from bench.rig.pool import COMMAND_S, Pool
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 
 def with_token(primary: Pool, secondary: Pool, source: str, copy: str) -> None:

@@ -10,7 +10,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 SHOWN_MAX = 20
 SELF_HEAL_DIRECTORY = ".glusterfs-anonymous-inode-"

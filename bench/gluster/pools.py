@@ -1,19 +1,27 @@
 """Four machines that run glusterd or gd2raft, on which a scene is played."""
 
 import contextlib
+import re
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
 from bench.gluster.output import Output
 from bench.rig import ours
-from bench.rig.namespaces import Process, Rig
+from bench.rig.machine_kinds import Running
+from bench.rig.namespaces import Rig
 from bench.rig.pool import GLUSTERD, Done, Pool
 from bench.rig.sides import as_installed
 
 MACHINES, MEMBERS = 4, 3
 HIDE = "mkdir /run/hide; mknod /run/hide/$2 c 0 0; mount -t overlay -o lowerdir=/run/hide:$1 o $1"
 """Hides file $2 of directory $1, on this machine only."""
+_CONSENT_LINE = re.compile(r"^accept: power-cut\n", re.MULTILINE)
+_CONSENT_ELEMENT = re.compile(
+    r"<optCount>(\d+)(</optCount>(?:(?!</options>).)*?)"
+    r"\s*<option>\s*<name>accept</name>\s*<value>power-cut</value>\s*</option>",
+    re.DOTALL,
+)
 
 
 class Machines(Pool):
@@ -23,7 +31,8 @@ class Machines(Pool):
 
     def __init__(self, daemon: str, rig: Rig) -> None:
         super().__init__(daemon, rig.hosts, rig.hosts[0], rig)
-        self._running: dict[int, Process] = {}
+        self._ours = [] if daemon == GLUSTERD else [ours.Peer(host) for host in rig.hosts]
+        self._running: dict[int, Running] = {}
         self._has_consent = False
 
     def up(self, *peers: int) -> None:
@@ -47,28 +56,35 @@ class Machines(Pool):
         return _output(self.gluster(*shlex.split(arguments), at=peer - 1, check=False))
 
     def gd2(self, *words: str, at: int = 0, check: bool = True) -> Done:
-        host = self.hosts[at]
-        endpoint = f"http://{host.address}:{ours.CLIENT_PORT}"
-        access = ("--endpoints", endpoint, "--secret-file", str(host.directory / "gd2/state/auth"))
-        return super().gd2(*access, *words, at=at, check=check)
+        return super().gd2(*self._ours[at].gd2_options, *words, at=at, check=check)
 
     def shell(self, peer: int, line: str) -> Output:
         return _output(self.run("sh", "-c", line, at=peer - 1, check=False))
 
     def start_daemon(self, at: int) -> None:
-        host = self.hosts[at]
         if self.daemon == GLUSTERD:
-            command = [GLUSTERD, "--no-daemon"]
-        else:
-            config = host.directory / "gd2raft.toml"
-            settings = ours.settings(host.directory / "gd2", host.address)
-            config.write_text(settings + ours.join_setting(host))
-            command = [str(ours.binary()), "--config", str(config)]
-        self._running[at] = host.popen(command)
+            self._running[at] = self.hosts[at].popen([GLUSTERD, "--no-daemon"])
+            return
+        process = self._ours[at].start().process
+        assert process is not None
+        self._running[at] = process
 
 
 def _output(done: Done) -> Output:
-    return Output(done.returncode, done.stdout, done.stderr)
+    return Output(done.returncode, without_own_consent(done.stdout), done.stderr)
+
+
+def without_own_consent(text: str) -> str:
+    r"""Remove from `volume info` the option that `Machines.up` sets only on gd2raft's side.
+
+    >>> without_own_consent("a: on\naccept: power-cut\naccept: mounts\n")
+    'a: on\naccept: mounts\n'
+    >>> option = "<option><name>accept</name><value>power-cut</value></option>"
+    >>> without_own_consent(f"<optCount>1</optCount><options>{option}</options>")
+    '<optCount>0</optCount><options></options>'
+    """
+    text = _CONSENT_LINE.sub("", text)
+    return _CONSENT_ELEMENT.sub(lambda found: f"<optCount>{int(found[1]) - 1}{found[2]}", text)
 
 
 @contextlib.contextmanager

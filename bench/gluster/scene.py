@@ -22,7 +22,7 @@ import msgspec
 
 from bench.gluster.output import Output
 from bench.gluster.pools import MEMBERS, Machines
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 SCENES = Path(__file__).with_name("scenes")
 WORK_S = 60.0

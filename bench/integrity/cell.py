@@ -13,7 +13,7 @@ from bench.integrity import bricks, disks, limits
 from bench.integrity.pool import POLL_S, Finding, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 SETTLE_S, STANDSTILL_S = 300.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5

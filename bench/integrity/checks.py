@@ -6,7 +6,7 @@ import uuid
 from pathlib import Path
 
 from bench.integrity.cell import Cell
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CHECKS = 10
 DAMAGED_OFFSET = 1000

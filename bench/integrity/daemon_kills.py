@@ -8,6 +8,8 @@ import contextlib
 import functools
 import sys
 from collections.abc import Iterator
+from pathlib import Path
+from typing import Self
 
 from bench.common.killer import Killer
 from bench.common.orders import Answered, Orders
@@ -15,10 +17,11 @@ from bench.integrity import disks
 from bench.integrity.cell import SETTLE_S, Cell, Refused
 from bench.integrity.pool import Pool
 from bench.integrity.reshaping import COMMIT_ATTEMPTS
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host
 from bench.rig.ours import Peer
-from bench.rig.pool import GD2RAFT, PROGRAMS
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.pool import GD2RAFT
+from bench.rig.waiting import NotDone, wait_for
 
 KILL_EVERY_S = 15.0
 """A rebalance starts again after a daemon dies, so it needs some time between two kills."""
@@ -31,10 +34,11 @@ class _Daemon(Peer):
 
     def __init__(self, host: Host) -> None:
         super().__init__(host)
-        self.state = host.path(disks.STATE)
+        self.state = Path(disks.STATE)
 
-    def start(self) -> None:
+    def start(self) -> Self:
         self.launch([PROGRAMS / GD2RAFT])
+        return self
 
 
 @functools.cache

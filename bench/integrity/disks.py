@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from bench.rig import machine
 from bench.rig.namespaces import Host
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 XFS, XFS_WITHOUT_WSYNC, BTRFS = "xfs", "xfs without wsync", "btrfs"
 STATE, BRICKS = "/var/lib/gd2raft", machine.BRICKS

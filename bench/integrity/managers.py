@@ -4,7 +4,7 @@ from bench.integrity.cell import Cell
 from bench.integrity.pool import Pool
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 
 def takeover(cell: Cell) -> None:

@@ -19,11 +19,13 @@ from bench.integrity import bricks, disks
 from bench.integrity.disks import Disk
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.workload import AUTHKEY, Workload, Workloads
-from bench.rig import machine, ours
+from bench.rig import machine
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host, Rig
-from bench.rig.pool import COMMAND_S, GD2RAFT, GLUSTERD, PROGRAMS, Done
+from bench.rig.pool import COMMAND_S, GD2RAFT, GLUSTERD, Done
 from bench.rig.pool import Pool as RigPool
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.rest import Json, RestFailed, decoded, request_once
+from bench.rig.waiting import NotDone, wait_for
 
 PEERS = 3
 POLL_S = 0.6
@@ -152,7 +154,7 @@ class Pool(RigPool):
         # More commands at once can starve the daemon on a small machine until `gd2` gives up.
         self._commands = threading.Semaphore(2)
         self._asking = threading.Lock()
-        self._health: tuple[float, ours.Json] = (0.0, None)
+        self._health: tuple[float, Json] = (0.0, None)
 
     def form(self, file_system: str) -> None:
         self.state_disks = [Disk(host, disks.STATE) for host in self.hosts]
@@ -255,7 +257,8 @@ class Pool(RigPool):
         for brick in self.bricks_of(volume):
             at, path = self.locate(brick)
             listing = 'ls -lR "$0" "$0"/.glusterfs/indices; getfattr -Rhdm. -ehex "$0"/*'
-            listing += '; getfattr -dm. -ehex "$0"'
+            listing += '; getfattr -dm. -ehex "$0"; ls -l "$0"/.shard'
+            listing += '; getfattr -Rhdm. -ehex "$0"/.shard'
             parts.append(self.hosts[at].run(["sh", "-c", listing, path], check=False).stdout)
         return "\n".join(parts)
 
@@ -278,7 +281,7 @@ class Pool(RigPool):
             and finding["about"]["volume"] in ("", volume)
         ]
 
-    def _ask_for_health(self) -> ours.Json:
+    def _ask_for_health(self) -> Json:
         """Return the answer to the next request, which all cells that are waiting share."""
         asked = time.monotonic()
         with self._asking:
@@ -287,14 +290,12 @@ class Pool(RigPool):
                 self._health = (time.monotonic(), self.rest("GET", "/v1/health"))
             return self._health[1]
 
-    def rest(self, method: str, path: str) -> ours.Json:
+    def rest(self, method: str, path: str) -> Json:
         """Return the answer of the last peer, or None if the request fails."""
         host = self.hosts[-1]
         try:
-            secret = host.path(f"{disks.STATE}/auth").read_text().strip()
-            with contextlib.closing(ours.Inside(host)) as connection:
-                return ours.decoded(ours.request(connection, secret, method, path, None, host.name))
-        except OSError, http.client.HTTPException, ours.RestFailed:
+            return decoded(request_once(host, disks.STATE, method, path))
+        except OSError, http.client.HTTPException, RestFailed:
             return None
 
     def _problems_under_glusterd(self, volume: str) -> list[Finding]:

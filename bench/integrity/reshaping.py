@@ -4,7 +4,7 @@ import xml.etree.ElementTree as ET
 
 from bench.integrity import disks
 from bench.integrity.cell import SETTLE_S, Cell, Refused
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 COMMIT_ATTEMPTS = 4
 

@@ -24,7 +24,7 @@ from bench.integrity.volume_types import ALL_TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
 from bench.rig.pool import GLUSTERD
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
 JOBS = max(1, min(4, (os.cpu_count() or 2) // 2))

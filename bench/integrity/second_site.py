@@ -11,7 +11,7 @@ from bench.integrity.pool import PEERS, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig import machine
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"
 ROOM_BYTES = 256 << 10

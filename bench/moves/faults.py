@@ -14,7 +14,7 @@ from bench.integrity import disks
 from bench.integrity.pool import PEERS
 from bench.moves.scene import Scene
 from bench.rig import machine
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 STEPS = ("copy", "flag", "publish", "retire", "unlink")
 TRAPS = "GD2_MOVES_TRAPS"

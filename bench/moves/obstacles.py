@@ -4,7 +4,7 @@ import os
 import time
 
 from bench.moves.scene import Scene
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 FILE_BYTES = 96 << 10
 AFTER_S = 5.0

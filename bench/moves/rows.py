@@ -16,7 +16,7 @@ from bench.integrity.versus.scene import FEATURES
 from bench.moves import faults, obstacles, series
 from bench.moves.files import CALLS, HARMS, write, write_image
 from bench.moves.scene import Scene
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 FULL, FILL_BYTES_PER_S = 0.85, 6e6
 """That rate fills 2 % of a disk in each second."""

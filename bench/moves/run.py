@@ -36,7 +36,7 @@ from bench.moves.rows import ROWS
 from bench.moves.scene import Scene
 from bench.rig import namespaces, theirs
 from bench.rig.pool import GD2RAFT, GLUSTERD
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CELLS = [f"{n}/{t}/{m}" for n, row in ROWS.items() for t in row.types for m in row.movers]
 POSSIBLE = {f"{n}/{t}/{m}" for n, row in ROWS.items() for t in TYPES for m in row.movers}

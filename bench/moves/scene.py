@@ -16,7 +16,7 @@ from bench.integrity.volume_types import VolumeType
 from bench.moves.files import LEFT, REPORTS
 from bench.moves.programs import Programs
 from bench.rig.pool import GLUSTERD
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 MIGRATION_S, CACHES_S, REMOVALS_MAX = 3600.0, 3.0, 3
 SMALL_DISK = "320M"

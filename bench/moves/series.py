@@ -8,7 +8,7 @@ import random
 import time
 
 from bench.moves.scene import Scene
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 JOBS = 3
 FIRST_SETS = 3

@@ -20,8 +20,9 @@ from typing import NamedTuple
 from bench.common import arguments, report
 from bench.rig import ours
 from bench.rig.namespaces import Rig, RigError, why_not
-from bench.rig.ours import Inside, Peer, RestFailed
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.ours import Peer
+from bench.rig.rest import CLIENT_PORT, RestFailed, request_once
+from bench.rig.waiting import NotDone, wait_for
 
 HERE = Path(__file__).parent
 DOCUMENTS = {"v1": ("/openapi.json", "gd2"), "heketi": ("/openapi-heketi.json", "admin")}
@@ -128,28 +129,16 @@ def _options(words: list[str]) -> argparse.Namespace:
 def check(options: argparse.Namespace, directory: Path) -> list[Found]:
     with Rig(1, directory=directory, keep=True) as rig:
         peer = Peer(rig.hosts[0])
-        program = ours.binary()
-        assert program
-        config = peer.directory / "gd2raft.toml"
-        command: list[str | Path] = [
-            "bash",
-            "-c",
-            READ_ONLY,
-            "bash",
-            peer.host.directory,
-            program,
-            "--config",
-            config,
-        ]
-        peer.launch(["unshare", "--mount", "--propagation", "private", *command])
-        wait_for(f"{ours.PROGRAM} answers /ping", peer.ping, every=0.1)
+        read_only: list[str | Path] = ["bash", "-c", READ_ONLY, "bash", peer.host.directory]
+        peer.program[:0] = ["unshare", "--mount", "--propagation", "private", *read_only]
+        peer.start().ready()
         names = fill(peer)
         found = [
             of_document(options, peer, name, names)
             for name in DOCUMENTS
             if options.only in (None, name)
         ]
-        wait_for(f"{ours.PROGRAM} still answers", peer.ping, every=0.1)
+        peer.ready()
         peer.close()
     return found
 
@@ -196,7 +185,7 @@ def of_document(
         *(options.schemathesis, "--config-file", HERE / f"{name}.toml", "run", document),
         *(
             "--url",
-            f"http://{peer.host.address}:{ours.CLIENT_PORT}",
+            f"http://{peer.host.address}:{CLIENT_PORT}",
             "--max-examples",
             str(options.examples),
             "--seed",
@@ -226,13 +215,7 @@ def of_document(
 
 def described(peer: Peer, path: str) -> bytes:
     """Fetch the description from the daemon, with a token because it is not public."""
-    connection = Inside(peer.host)
-    try:
-        return ours.request(
-            connection, (peer.state / "auth").read_text().strip(), "GET", path, None, peer.host.name
-        )
-    finally:
-        connection.close()
+    return request_once(peer.host, peer.state, "GET", path)
 
 
 def with_examples(described: bytes, names: Mapping[str, Sequence[str]]) -> bytes:

@@ -8,7 +8,8 @@ import itertools
 from collections.abc import Iterator
 
 from bench.rig.namespaces import Host, RigError
-from bench.rig.ours import Gd2raft, RestFailed
+from bench.rig.ours import Gd2raft
+from bench.rig.rest import RestFailed
 from gd2raft.core.options.options import Option
 
 USE_S = 25.0

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bench.rig.namespaces import Host, Rig
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CGROUPS = Path("/sys/fs/cgroup")
 DISK_BYTES = 4 << 30

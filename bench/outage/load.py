@@ -1,17 +1,16 @@
 """Runs writers on all volumes of a pool, and verifies their data through another client."""
 
 import json
-import os
 import sys
 import time
 import uuid
-import zlib
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.outage import writer
 from bench.outage.pools import DEADLINE_S, POLL_S, OutagePool
-from bench.rig.sides import wait_for
+from bench.rig import writer
+from bench.rig.waiting import wait_for
+from bench.rig.writer import Write
 
 
 class Shape(NamedTuple):
@@ -21,16 +20,6 @@ class Shape(NamedTuple):
 
 
 LIGHT, HEAVY = Shape(1, 4096, 0.1), Shape(8, 1 << 20, 0.0)
-
-
-class Write(NamedTuple):
-    path: str
-    offset: int
-    size: int
-    checksum: int
-    began: float
-    took_s: float
-    error: str
 
 
 class Load:
@@ -72,15 +61,6 @@ class Load:
 
     def wrong_blocks(self, volume: str) -> list[str]:
         """List the acknowledged blocks for which the second client reads other bytes."""
-        other, wrong = self._pool.other_client, []
+        other = self._pool.other_client
         mount = other.path(str(self._pool.mount_point(other, volume)))
-        last = {(write.path, write.offset): write for write in self.writes(volume)}
-        for path in {path for path, _ in last}:
-            data = (mount / os.path.basename(path)).read_bytes()
-            wrong += [
-                f"{path} has wrong bytes at offset {write.offset}"
-                for write in last.values()
-                if write.path == path and not write.error
-                if zlib.crc32(data[write.offset : write.offset + write.size]) != write.checksum
-            ]
-        return wrong
+        return writer.lost(self.writes(volume), mount)

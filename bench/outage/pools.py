@@ -7,9 +7,11 @@ from pathlib import Path
 
 from bench.rig import ours, theirs
 from bench.rig.bare_pool import BarePool
+from bench.rig.mounts import mount
 from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import GD2RAFT, GLUSTERD
-from bench.rig.sides import wait_for
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import wait_for
 
 PEERS = 3
 HOSTS = PEERS + 2
@@ -47,9 +49,7 @@ class OutagePool(BarePool):
         for volume in self.volumes:
             self.manage("volume", "start", volume)
             for host in (self.client, self.other_client):
-                (target := self.mount_point(host, volume)).mkdir()
-                source = f"{self.peers[0].address}:/{volume}"
-                host.run(["mount", "-t", "glusterfs", source, target])
+                mount(host, f"{self.peers[0].address}:/{volume}", self.mount_point(host, volume))
         self.wait_until_healed()
 
     def mount_point(self, host: Host, volume: str) -> Path:
@@ -65,7 +65,7 @@ class OutagePool(BarePool):
         for host in (self.client, self.other_client):
             target = str(self.mount_point(host, volume))
             pids = [pid for pid, argv in host.processes().items() if argv[-1] == target]
-            query = ["ss", "-Htnpe", "state", "established", f"dport != :{ours.CLIENT_PORT}"]
+            query = ["ss", "-Htnpe", "state", "established", f"dport != :{CLIENT_PORT}"]
             sockets = re.findall(r"pid=(\d+),.* ino:(\d+)", host.run(query).stdout)
             found |= {inode for pid, inode in sockets if int(pid) in pids}
         return found

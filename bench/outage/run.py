@@ -30,7 +30,7 @@ from bench.outage.pools import (
 from bench.outage.trials import Outcome, Outcomes
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig, RigError
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 GOAL = 0.2
 COMPARED = DEAD_SERVER, DEAD_CLIENT = "dead_server", "dead_client_lock"

@@ -11,7 +11,8 @@ from bench.outage import faults
 from bench.outage.load import HEAVY, LIGHT, Load, Shape
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
 from bench.rig.namespaces import Host
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
+from bench.rig.writer import failures
 
 THROTTLE_BYTES_PER_S = 2 << 20
 
@@ -129,7 +130,7 @@ def _outcome(load: Load, volume: str, disconnects: int) -> Outcome:
     writes = load.writes(volume)
     return Outcome(
         pause_s=max(write.took_s for write in writes),
-        failed=tuple(f"{write.path}: {write.error}" for write in writes if write.error),
+        failed=tuple(failures(writes)),
         wrong=tuple(load.wrong_blocks(volume)),
         disconnects=disconnects,
         written_bytes=sum(write.size for write in writes if not write.error),

@@ -22,7 +22,7 @@ from bench.common import old_sources, report
 from bench.peers import child_run
 from bench.peers.child_run import ROOT
 from bench.peers.experiments import USUAL
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 FULL_PEERS, QUICK_PEERS = 1000, 100
 ROWS = {

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 ROOT = Path(__file__).resolve().parents[2]
 

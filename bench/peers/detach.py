@@ -8,8 +8,8 @@ import http.client
 import time
 
 from bench.peers.pool import Pool
-from bench.rig.ours import CLIENT_PORT, RestFailed, request
-from bench.rig.sides import NotDone
+from bench.rig.rest import CLIENT_PORT, RestFailed, request
+from bench.rig.waiting import NotDone
 from gd2raft.peers.secret_change import OLD_TAKEN_S
 
 KEYS = ("auth", "tls/services/ca.pem")

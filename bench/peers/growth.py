@@ -24,7 +24,8 @@ from bench.crowd import crowd
 from bench.crowd.crowd import Crowd
 from bench.peers.pool import Pool
 from bench.peers.stand_ins import StandIns
-from bench.rig.ours import CLIENT_PORT, PEER_PORT, request
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT, request
 from bench.simulation.tree import Tree
 from gd2raft.core import model
 from gd2raft.core.pool.membership import STABLE_S

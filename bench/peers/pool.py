@@ -18,8 +18,8 @@ from bench.common import kernel
 from bench.common.findings import Findings
 from bench.crowd.crowd import RELAYING, Crowd, Json
 from bench.peers.load import Load
-from bench.rig.ours import PEER_PORT, VOTERS
-from bench.rig.sides import NotDone
+from bench.rig.daemon import PEER_PORT, VOTERS
+from bench.rig.waiting import NotDone
 
 FAST_RATE = 50
 CURRENT_S = 60.0

@@ -21,16 +21,8 @@ from bench.common.findings import Findings
 from bench.rig import namespaces, theirs
 from bench.rig.glusterd_rpc import GlusterdBroken, GlusterdRefused
 from bench.rig.namespaces import RigError
-from bench.rig.sides import (
-    BRICK,
-    CLIENT,
-    NotDone,
-    at_rest,
-    count,
-    fresh_bricks,
-    serving_ports,
-    wait_for,
-)
+from bench.rig.sides import BRICK, CLIENT, at_rest, count, fresh_bricks, serving_ports
+from bench.rig.waiting import NotDone, wait_for
 
 PEER_MIB, PIDS_EACH = 80.0, 32
 """A glusterd, its self-heal daemon and what holds its namespaces; hook scripts, and gsyncd while it

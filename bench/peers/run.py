@@ -24,7 +24,7 @@ from bench.peers import against, peers_report, rivals, sizes, wide, wide_sizes
 from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, USUAL, Experiments, ours
 from bench.peers.rivals import Rivals
 from bench.peers.wide_rivals import WideRivals
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from gd2raft.timeouts import MULTIPLIER_MAX
 
 CELL_CHARS = 80

@@ -8,7 +8,7 @@ from typing import Any
 
 from bench.common import report
 from bench.peers import child_run, peers_report
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 GOAL_SIZES = (10, 1000)
 GOALS = {

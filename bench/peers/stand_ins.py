@@ -19,8 +19,9 @@ import uvloop
 
 from bench.commit import commit_load
 from bench.rig.as_member import credentials, dial_as, policy_of
-from bench.rig.ours import CLIENT_PORT, PEER_PORT
-from bench.rig.sides import NotDone
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import NotDone
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Operation, Put
 from gd2raft.core.pool.membership import FAN_OUT

@@ -24,8 +24,8 @@ from bench.common import kernel
 from bench.crowd.crowd import FIRST, RELAYING, Crowd, Json
 from bench.crowd.own_machine import DISK
 from bench.peers.experiments import AFTER_FORMING_S, JOINED_AT_ONCE, Experiments
-from bench.rig.ours import CLIENT_PORT
-from bench.rig.sides import NotDone
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import NotDone
 
 VOLUME = "/v1/volumes/wide"
 REPLICAS = 3

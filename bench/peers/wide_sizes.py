@@ -8,7 +8,7 @@ from typing import Any
 from bench.common import report
 from bench.peers import child_run
 from bench.peers.sizes import combined
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 GOAL = 1.5
 RATIOS = {

@@ -6,14 +6,18 @@ is killed. The run directory is emptied before the machine comes back.
 
 import abc
 import re
+import signal
 import time
 from pathlib import Path
 
 from bench.rig import ours, theirs
 from bench.rig.bare_pool import BarePool
+from bench.rig.daemon import PROGRAMS
+from bench.rig.mounts import mount
 from bench.rig.namespaces import Host, Rig
-from bench.rig.pool import GD2RAFT, GLUSTERD, PROGRAMS
-from bench.rig.sides import as_installed, wait_for
+from bench.rig.pool import GD2RAFT, GLUSTERD
+from bench.rig.sides import as_installed
+from bench.rig.waiting import wait_for
 
 VOLUME = "v"
 COMMAND_S, POLL_S = 120.0, 0.5
@@ -35,12 +39,9 @@ class RebootablePool(BarePool, abc.ABC):
     def new_mount(self, name: str) -> Path:
         """Mount the volume on the client, and return the path at which this process sees it."""
         target = self.client.directory / name
-        target.mkdir()
         others = ":".join(host.address for host in self.peers[1:])
         source = f"{self.peers[0].address}:/{VOLUME}"
-        options = f"backup-volfile-servers={others}"
-        self.client.run(["mount", "-t", "glusterfs", "-o", options, source, target])
-        return self.client.path(str(target))
+        return mount(self.client, source, target, f"backup-volfile-servers={others}")
 
     def brick_directory(self, host: Host) -> Path:
         return host.directory / "bricks" / VOLUME
@@ -88,9 +89,7 @@ class Gd2raftPool(RebootablePool):
             self._wait_for_yes(at)
         else:
             self.gd2("peer", "maintenance", self.hosts[at].address, "enter", "--wait", at=at)
-        daemon = self.daemons[at].process
-        daemon.terminate()
-        daemon.wait(ours.EXIT_S)
+        self.daemons[at].kill(signal.SIGTERM)
         self.run(PROGRAMS / GD2RAFT, "stop-processes", at=at)
 
     def wait_until_healed(self, at: int) -> None:

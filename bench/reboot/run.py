@@ -5,24 +5,29 @@ failed or lost writes, and the longest time that one write took.
 """
 
 import argparse
+import itertools
 import json
 import statistics
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from bench.common import arguments as common
 from bench.common import report
 from bench.reboot.pools import VOLUME, Gd2raftPool, GlusterdPool, RebootablePool
-from bench.reboot.writer import Writer
 from bench.rig import namespaces, ours, theirs
 from bench.rig.namespaces import Rig, RigError
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
+from bench.rig.writer import Block, Writer, failures, lost
 
 GOAL = 1.5
 FLOOR_S = 1.0
 """A shorter write counts as this long in the ratio, because such pauses do not matter to clients."""
+INTERVAL_S = 0.1
+FINISH_S = 120.0
+BLOCK_BYTES = 4096
 WARM_UP_WRITES = 10
 ERRORS_SHOWN = 5
 
@@ -85,36 +90,52 @@ def roll(make: Callable[[Rig], RebootablePool], size: int, down_s: float, *, kee
             print(f"{pool.label}, {size} peers, in {rig.directory}", file=sys.stderr, flush=True)
             pool.form()
             pool.volume(VOLUME)
-            writer = Writer(pool.new_mount("mount"))
+            writer = Writer(_rounds(pool.new_mount("mount")), BLOCK_BYTES, INTERVAL_S)
             writer.start()
             try:
                 longest_s, took_s = _reboot_all(pool, writer, down_s)
             finally:
-                writer.finish()
+                _finish(writer)
             copies = [*map(pool.brick_directory, pool.peers), pool.new_mount("check")]
-            errors = writer.errors + [line for copy in copies for line in writer.missing_in(copy)]
+            errors = failures(writer.writes)
+            for copy in copies:
+                errors += lost(writer.writes, copy)
     except RigError as error:
         raise NotDone(str(error)) from error
     for line in errors[:ERRORS_SHOWN]:
         print(f"{pool.label}: {line}", file=sys.stderr)
-    return Roll(pool.label, size, len(writer.durations_s), errors, longest_s, took_s)
+    return Roll(pool.label, size, len(writer.writes), errors, longest_s, took_s)
+
+
+def _rounds(mount: Path) -> Iterator[list[Block]]:
+    """Alternately append to a file that stays open, and create a new file."""
+    for number in itertools.count():
+        appended = Block(str(mount / "journal"), number * BLOCK_BYTES)
+        yield [appended, Block(str(mount / f"file{number}"), stays_open=False)]
+
+
+def _finish(writer: Writer) -> None:
+    writer.stop.set()
+    writer.join(FINISH_S)
+    if writer.is_alive():
+        raise NotDone(f"a write has not returned after {FINISH_S:g} s")
 
 
 def _reboot_all(
     pool: RebootablePool, writer: Writer, down_s: float
 ) -> tuple[list[float], list[float]]:
     def wait_for_writes(count: int) -> None:
-        wanted = len(writer.durations_s) + count
-        wait_for("the client writes", lambda: len(writer.durations_s) >= wanted, 120.0, every=0.05)
+        wanted = len(writer.writes) + count
+        wait_for("the client writes", lambda: len(writer.writes) >= wanted, 120.0, every=0.05)
 
     longest_s, took_s = [], []
     wait_for_writes(WARM_UP_WRITES)
     for at in range(len(pool.peers)):
-        first, began = len(writer.durations_s), time.monotonic()
+        first, began = len(writer.writes), time.monotonic()
         pool.reboot_cleanly(at, down_s)
         took_s.append(time.monotonic() - began)
         wait_for_writes(1)  # The write in progress belongs to this reboot.
-        longest_s.append(max(writer.durations_s[first:]))
+        longest_s.append(max(write.took_s for write in writer.writes[first:]))
     return longest_s, took_s
 
 

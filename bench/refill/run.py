@@ -16,8 +16,10 @@ from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.peers.against import environment_of
 from bench.rig import machine
+from bench.rig.daemon import PROGRAMS
+from bench.rig.mounts import mount
 from bench.rig.namespaces import Rig, why_not
-from bench.rig.pool import GD2RAFT, PROGRAMS, Done, Pool
+from bench.rig.pool import GD2RAFT, Done, Pool
 
 VOLUME = "small"
 FILES_PER_DIRECTORY = 500
@@ -120,9 +122,7 @@ def _measure(directory: Path, files: int, against: str) -> Outcome:
 
 def _fill(pool: Pool, files: int) -> None:
     target = pool.client.directory / VOLUME
-    target.mkdir()
-    pool.client.run(["mount", "-t", "glusterfs", f"{pool.hosts[0].name}:/{VOLUME}", target])
-    root = pool.client.path(str(target))
+    root = mount(pool.client, f"{pool.hosts[0].name}:/{VOLUME}", target)
 
     def write_directory(first: int) -> None:
         (root / str(first)).mkdir()

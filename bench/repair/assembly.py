@@ -7,10 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from bench.integrity.fragments import encode
-from bench.repair.bricks import State
-from bench.repair.content import CHUNK, Content
 from bench.repair.layouts import SHARD_BYTES
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import State
+from bench.rig.damage.content import CHUNK, Content
 
 Piece = tuple[int, bytes]
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
-from bench.repair.bricks import Brick, State, is_within
 from bench.repair.copies import Copies
 from bench.repair.plans import Choice, Problem
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import Brick, State, is_within
 
 
 def choices(truth: Truth, state: State, problems: Sequence[Problem]) -> list[Choice]:

@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator
 
-from bench.repair.bricks import BAD_FILE, EC_VERSION, SIGNATURE, Brick, Node, State
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import BAD_FILE, EC_VERSION, SIGNATURE, Brick, Node, State
 
 
 class Copies:

@@ -5,7 +5,6 @@ import random
 from collections.abc import Collection, Iterator, Sequence
 
 from bench.repair import verdicts
-from bench.repair.bricks import Brick, State
 from bench.repair.copies import Copies
 from bench.repair.faults import Blow
 from bench.repair.plans import POLL_S, RUN_DEADLINE_S
@@ -13,7 +12,8 @@ from bench.repair.prospects import Prospects
 from bench.repair.truth import Truth
 from bench.repair.volume import Volume
 from bench.rig import ours
-from bench.rig.sides import wait_for
+from bench.rig.damage.bricks import Brick, State
+from bench.rig.waiting import wait_for
 
 PEERS = 3
 FAULTS = (

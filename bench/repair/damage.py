@@ -9,11 +9,11 @@ import uuid
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.repair import bricks, edits
-from bench.repair.bricks import GFID, LINK_TO, SHARDED_SIZE, SHARDS, Brick, Node, read_node
-from bench.repair.content import CHUNK, Content
 from bench.repair.history import write
 from bench.repair.truth import Truth
+from bench.rig.damage import bricks, edits
+from bench.rig.damage.bricks import GFID, LINK_TO, SHARDED_SIZE, SHARDS, Brick, Node, read_node
+from bench.rig.damage.content import CHUNK, Content
 
 PAGE = 4096
 

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from bench.integrity.volume_types import VolumeType
 from bench.repair import damage
-from bench.repair.bricks import SHARDS, Brick, Node, is_within
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import SHARDS, Brick, Node, is_within
 
 Targets = Callable[[Truth], list[str]]
 AIMED = 0.8

@@ -12,12 +12,13 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from bench.repair import bricks, results
-from bench.repair.bricks import SHARDS
+from bench.repair import results
 from bench.repair.layouts import SHARD_BYTES
 from bench.repair.plans import Repairs
 from bench.repair.results import Result
 from bench.repair.volume import Volume
+from bench.rig.damage import bricks
+from bench.rig.damage.bricks import SHARDS
 
 LARGE, LARGE_BYTES, DAMAGED_OFFSET = "large", 14 << 20, 11_751_614
 SMALL_FILES, SMALL_BYTES = 6, 5000

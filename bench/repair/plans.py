@@ -4,8 +4,8 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
-from bench.repair.bricks import is_within
-from bench.rig.ours import Json, RestFailed
+from bench.rig.damage.bricks import is_within
+from bench.rig.rest import Json, RestFailed
 
 POLL_S, RUN_DEADLINE_S = 0.7, 300.0
 

@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 
 from bench.repair.assembly import Stock
-from bench.repair.bricks import Node, State, is_within, parent_of
 from bench.repair.copies import Copies
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import Node, State, is_within, parent_of
 
 NAME, DATA, ATTRIBUTES = "name", "data", "attributes"
 

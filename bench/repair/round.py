@@ -4,8 +4,7 @@ import random
 import shutil
 from pathlib import Path
 
-from bench.repair import bricks, crashes, faults, results, verdicts
-from bench.repair.bricks import Brick, State
+from bench.repair import crashes, faults, results, verdicts
 from bench.repair.choices import choices
 from bench.repair.history import History
 from bench.repair.plans import Choice, Plan, Problem, Repairs, Stuck
@@ -13,8 +12,10 @@ from bench.repair.prospects import DATA, Prospects, assess, reason_for_choice
 from bench.repair.results import Result
 from bench.repair.truth import Truth
 from bench.repair.volume import Volume, read_mount
-from bench.rig.ours import RestFailed
-from bench.rig.sides import NotDone
+from bench.rig.damage import bricks
+from bench.rig.damage.bricks import Brick, State
+from bench.rig.rest import RestFailed
+from bench.rig.waiting import NotDone
 
 PLANS_PER_PHASE, CHOICES_MAX = 3, 20
 NEVER = (False, False, False)

@@ -25,7 +25,8 @@ from bench.repair.results import Attempt, Result
 from bench.repair.round import Round
 from bench.repair.volume import Volume
 from bench.rig import namespaces, ours, theirs
-from bench.rig.sides import NotDone
+from bench.rig.rest import RestFailed
+from bench.rig.waiting import NotDone
 
 MEMORY = Path("/dev/shm")
 MEMORY_NEEDED_BYTES = 2 << 30
@@ -144,7 +145,7 @@ class Runner:
                 volume.create()
             clean = self._play_on(volume, result)
         except Exception as error:  # The other rounds are still worth their time.
-            known = isinstance(error, NotDone | ours.RestFailed)
+            known = isinstance(error, NotDone | RestFailed)
             result.complain(results.NOT_JUDGED, [str(error) if known else traceback.format_exc()])
             clean = False
         if keep := options.keep and bool(result.complaints or options.round):

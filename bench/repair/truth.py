@@ -3,8 +3,8 @@
 from dataclasses import dataclass, field
 
 from bench.integrity.volume_types import VolumeType
-from bench.repair.bricks import SHARDS, Brick, Image, Node, State, Tree, is_within
 from bench.repair.history import Change
+from bench.rig.damage.bricks import SHARDS, Brick, Image, Node, State, Tree, is_within
 
 
 @dataclass

@@ -6,10 +6,10 @@ Each function yields one sentence for each thing that is wrong.
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from bench.repair.assembly import Stock
-from bench.repair.bricks import SHARDS, Brick, Node, State, Tree, is_within
 from bench.repair.plans import Action
 from bench.repair.prospects import ATTRIBUTES, DATA, NAME, Prospects
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import SHARDS, Brick, Node, State, Tree, is_within
 
 
 def losses(

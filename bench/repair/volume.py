@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 from bench.integrity.volume_types import VolumeType
-from bench.repair import bricks
-from bench.repair.bricks import Brick, State, Tree
 from bench.repair.layouts import SHARD_BYTES
 from bench.rig import ours
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.damage import bricks
+from bench.rig.damage.bricks import Brick, State, Tree
+from bench.rig.rest import Json, RestFailed, decoded, request_once
+from bench.rig.waiting import NotDone, wait_for
 
 POLL_S, CLIENT_DEADLINE_S, SIGNING_S = 0.2, 240.0, 40.0
 ACT_S = 25.0
@@ -36,19 +37,17 @@ class Volume:
         arbiter = self.layout.arbiter and number % 3 == 2
         return Brick(f"{host.address}:{root}", root, number, arbiter)
 
-    def call(self, method: str, path: str, body: ours.Json = None) -> ours.Json:
-        secret, host = (self._peer.state / "auth").read_text().strip(), self._peer.host
-        with contextlib.closing(ours.Inside(host)) as connection:
-            return ours.decoded(ours.request(connection, secret, method, path, body, host.name))
+    def call(self, method: str, path: str, body: Json = None) -> Json:
+        return decoded(request_once(self._peer.host, self._peer.state, method, path, body))
 
-    def _command(self, method: str, path: str, body: ours.Json = None) -> None:
+    def _command(self, method: str, path: str, body: Json = None) -> None:
         with ONE_COMMAND:
             self.call(method, path, body)
 
     def create(self) -> None:
         layout = self.layout
         self.directory.mkdir()
-        body: ours.Json = {"name": self.name, "force": True}
+        body: Json = {"name": self.name, "force": True}
         if layout.data_bricks:
             body["disperse"] = layout.width
             body["disperse-redundancy"] = layout.width - layout.data_bricks
@@ -72,9 +71,9 @@ class Volume:
         self._command("POST", f"{self._url}/start")
 
     def retire(self, *, keep: bool) -> None:
-        with contextlib.suppress(ours.RestFailed):
+        with contextlib.suppress(RestFailed):
             self.call("POST", f"{self._url}/check/stop")
-        with contextlib.suppress(ours.RestFailed):
+        with contextlib.suppress(RestFailed):
             self._command("POST", f"{self._url}/stop")
             self._command("DELETE", self._url)
         if not keep:
@@ -91,7 +90,7 @@ class Volume:
     def set_bitrot(self, on: bool) -> None:
         self._command("POST", f"{self._url}/bitrot/{'enable' if on else 'disable'}")
         if on:
-            with contextlib.suppress(ours.RestFailed):  # It can still be set from last time.
+            with contextlib.suppress(RestFailed):  # It can still be set from last time.
                 self._command("POST", f"{self._url}/bitrot/settings", {"signing-time": 1})
 
     def until_signed(self) -> None:
@@ -124,7 +123,7 @@ class Volume:
         return True
 
     def _start_heal(self) -> bool:
-        with contextlib.suppress(ours.RestFailed):
+        with contextlib.suppress(RestFailed):
             self.call("POST", f"{self._url}/heal")
             return True
         return False

@@ -12,8 +12,9 @@ from pathlib import Path
 
 from bench.common import arguments, report
 from bench.common.report import Samples
-from bench.rig.ours import CLIENT_PORT, Gd2raft
-from bench.rig.sides import NotDone, fresh_bricks, wait_for
+from bench.rig.ours import Gd2raft
+from bench.rig.sides import fresh_bricks
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.core import audit, events
 
 PEERS, VOLUMES, READS, COMMANDS = 3, 1000, 10, 200
@@ -32,8 +33,7 @@ def _usage(count: int, directory: str) -> list[list[str]]:
         for name in (f"v{number:05}" for number in range(count)):
             pool.create(name, fresh_bricks(pool.hosts, name))
         peer = pool.peers[0]
-        login = ["--endpoints", f"http://{peer.host.address}:{CLIENT_PORT}"]
-        login += ["--secret-file", str(peer.state / "auth")]
+        login = peer.gd2_options
 
         def typed() -> None:
             shown = peer.host.run([GD2, *login, "usage"]).stdout.splitlines()

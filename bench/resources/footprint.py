@@ -21,7 +21,7 @@ from bench.commit.commit_sides import SIZE, Etcd, Ours
 from bench.common import arguments, report
 from bench.resources import release_footprint
 from bench.rig import theirs
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 ROUNDS, REST_S, POLL_S = 3, 10.0, 0.01
 MIB = 1 << 20

@@ -20,7 +20,8 @@ from bench.resources import multiplex
 from bench.rig import sides
 from bench.rig.ours import Gd2raft
 from bench.rig.rest_client import RestClient
-from bench.rig.sides import NotDone, fresh_bricks, wait_for
+from bench.rig.sides import fresh_bricks
+from bench.rig.waiting import NotDone, wait_for
 
 PEERS, ROUNDS, ASKED, PAGE = 3, 3, 50, 100
 FEW, COMMANDS, APART_S = 20, 20, 0.3
@@ -77,13 +78,13 @@ def _restart_s(pool: Gd2raft) -> float:
     peer.kill()
     began = time.monotonic()
     peer.start()
-    wait_for("it answers", peer.ping, every=0.02)
+    wait_for("it answers", peer.answers, every=0.02)
     peer.call("GET", f"/v1/volumes/{FIRST}?consistency=linearizable")
     return time.monotonic() - began
 
 
 def _cpu_s(pool: Gd2raft) -> float:
-    return sum(kernel.whole_cpu_s(peer.process.inner_pid) for peer in pool.peers)
+    return sum(kernel.whole_cpu_s(peer.pid) for peer in pool.peers)
 
 
 def _measure_changes(
@@ -126,9 +127,7 @@ def _measure(pools: dict[str, Gd2raft]) -> tuple[Samples, dict[str, float]]:
         for label, pool in pools.items():
             samples.add(label, RESTART, _restart_s(pool))
             time.sleep(SETTLED_S)
-            memory[label].append(
-                psutil.Process(pool.peers[-1].process.inner_pid).memory_info().rss / 1e6
-            )
+            memory[label].append(psutil.Process(pool.peers[-1].pid).memory_info().rss / 1e6)
     return samples, {label: statistics.median(each) for label, each in memory.items()}
 
 

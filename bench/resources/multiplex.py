@@ -26,7 +26,8 @@ from bench.common import arguments, kernel, report
 from bench.common.ending import ended_by_signals
 from bench.rig import ours, theirs
 from bench.rig.namespaces import Host, Rig
-from bench.rig.sides import BRICK, CLIENT, NotDone, count, serving_ports, wait_for
+from bench.rig.sides import BRICK, CLIENT, count, serving_ports
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.core.options.ineffective_options import BRICKS_PER_PROCESS, MULTIPLEX
 from gd2raft.gluster import multiplexing
 from gd2raft.process.shared_process import FILES_PER_BRICK
@@ -144,8 +145,9 @@ class Side:
 
     def _start_daemon(self) -> None:
         if self._ours is not None:
-            config = self._ours.directory / "gd2raft.toml"
-            self._ours.launch([str(ours.binary()), "--config", config, "--rundir", RUN_DIRECTORY])
+            self._ours.launch(
+                [*self._ours.program, "--config", self._ours.config, "--rundir", RUN_DIRECTORY]
+            )
         else:
             self._glusterd = self.host.popen(["glusterd", "--no-daemon"])
 

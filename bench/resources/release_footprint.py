@@ -21,7 +21,7 @@ from bench.common import report
 from bench.rig import machine
 from bench.rig.ours import binary
 from bench.rig.pool import GD2RAFT, Pool, pools
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 ROOT = report.DOCS.parent
 ROUNDS, STARTS, REST_S, POLL_S = 3, 3, 5.0, 0.01

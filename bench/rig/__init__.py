@@ -1,1 +1,4 @@
-"""Pools of gd2raft and of glusterd in network namespaces, and the clients that drive them."""
+"""The lab that tests, benchmarks and the demo share: machines, daemons, pools and their clients.
+
+docs/contributing.md lists its parts.
+"""

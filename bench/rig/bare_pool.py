@@ -34,9 +34,7 @@ class BarePool(Pool):
             self.run(GLUSTERD, "-p", "/run/gluster/glusterd.pid", at=at)
 
     def gd2(self, *words: str, at: int = 0, check: bool = True) -> Done:
-        endpoint = f"http://{self.hosts[at].address}:{ours.CLIENT_PORT}"
-        access = ("--endpoints", endpoint, "--secret-file", str(self.daemons[at].state / "auth"))
-        return super().gd2(*access, *words, at=at, check=check)
+        return super().gd2(*self.daemons[at].gd2_options, *words, at=at, check=check)
 
     def brick(self, name: str, at: int = 0) -> str:
         host = self.hosts[at]

@@ -8,9 +8,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bench import debian
+from bench.rig.daemon import JOIN_SECRET
 from bench.rig.namespaces import Host
-from bench.rig.ours import JOIN_SECRET
-from bench.rig.sides import as_installed, wait_for
+from bench.rig.sides import as_installed
+from bench.rig.waiting import wait_for
 
 BRICKS = "/var/bricks"
 SSH_PORT = 22

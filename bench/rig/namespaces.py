@@ -232,7 +232,8 @@ def server_path() -> str:
 class Host(_Space):
     """One machine of a rig. Made by Rig."""
 
-    def __init__(self, number: int, directory: Path) -> None:
+    def __init__(self, rig: Rig, number: int, directory: Path) -> None:
+        self.rig = rig
         self.number = number
         self.name = f"peer{number}"
         self.address = address_of(number)
@@ -426,7 +427,7 @@ class Rig:
             ["unshare", "--net", "--pid", "--fork", "--kill-child"], _SWITCH_SCRIPT
         )
         for number in range(1, self.size + 1):
-            self.hosts.append(Host(number, self.directory / f"peer{number}"))
+            self.hosts.append(Host(self, number, self.directory / f"peer{number}"))
         names = "127.0.0.1 localhost\n" + "".join(
             f"{host.address} {host.name}\n" for host in self.hosts
         )

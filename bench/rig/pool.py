@@ -1,4 +1,4 @@
-"""The common lab: real pools on one network, each managed by gd2raft or by the real glusterd.
+"""Real pools on one network, each managed by gd2raft or by the real glusterd.
 
     with pools(GD2RAFT, GLUSTERD) as (primary, secondary):
         primary.volume("v")
@@ -15,16 +15,15 @@ A benchmark that prepares its servers in another way derives its pool from `Pool
 import contextlib
 import json
 import subprocess
-import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.rig import machine
+from bench.rig import machine, mounts
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host, Rig
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
-PROGRAMS = Path(sys.executable).parent
 COMMAND_S = 180.0
 LOG_TAIL_CHARS = 3000
 
@@ -99,10 +98,9 @@ class Pool:
         """Mount the volume on the client once, and return the path at which we see it."""
         target = self.client.directory / f"{self.hosts[0].name}-{volume}"
         if not target.exists():
-            target.mkdir()
             source = f"{','.join(peer.name for peer in self.peers)}:/{volume}"
             options = "attribute-timeout=0,entry-timeout=0,acl"
-            self.client.run(["mount", "-t", "glusterfs", "-o", options, source, target])
+            mounts.mount(self.client, source, target, options)
         return self.client.path(str(target))
 
     def start_daemon(self, at: int) -> None:

@@ -4,23 +4,13 @@ Each connection is made in its daemon's network. This file must not know the req
 """
 
 import http.client
-import json
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
-from bench.rig.ours import LAB_BRICKS, Inside, Peer, token
+from bench.rig.ours import Peer
+from bench.rig.rest import LAB_BRICKS, Inside, RestResponse, decoded, exchange, read_secret
 
 ANSWER_S = 4.0
-
-
-class RestResponse(NamedTuple):
-    status: int
-    headers: Mapping[str, str]
-    body: Any
-
-    @property
-    def etag(self) -> int:
-        return int(self.headers.get("ETag", "0").strip('"'))
 
 
 class RestClient:
@@ -38,28 +28,15 @@ class RestClient:
         headers: Mapping[str, str] | None = None,
     ) -> RestResponse:
         """Send a request. After an OSError or HTTPException, its outcome is unknown."""
-        secret = (peer.state / "auth").read_text().strip()
-        sent = {
-            "Authorization": f"Bearer {token(secret, method, path.partition('?')[0])}",
-            **LAB_BRICKS,
-            **(headers or {}),
-        }
-        if body is not None:
-            sent["Content-Type"] = "application/json"
         connection = self._connections[peer]
+        secret = read_secret(peer.seen_state)
+        sent = {**LAB_BRICKS, **(headers or {})}
         try:
-            connection.request(method, path, None if body is None else json.dumps(body), sent)
-            reply = connection.getresponse()
-            data = reply.read()
-            return RestResponse(
-                reply.status, dict(reply.headers), json.loads(data) if data else None
-            )
+            reply, data = exchange(connection, secret, method, path, body, sent)
+            return RestResponse(reply.status, reply.headers, decoded(data))
         except ValueError as error:
             connection.close()
             raise http.client.HTTPException(f"a broken answer: {error}") from error
-        except OSError, http.client.HTTPException:
-            connection.close()
-            raise
 
     def close(self) -> None:
         for connection in self._connections.values():

@@ -5,21 +5,14 @@ protocol.
 """
 
 import shutil
-import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
 from bench.rig.namespaces import Host
 
-READY_DEADLINE_S = 60.0
-POLL_S = 0.002
 BRICK, CLIENT = "glusterfsd", "glusterfs"  # programs: a brick; a self-heal daemon (or a mount)
-
-
-class NotDone(RuntimeError):
-    """A side did not start, or did not do acknowledged work. The measurements would be invalid."""
 
 
 @dataclass(frozen=True)
@@ -55,21 +48,6 @@ class Side(Protocol):
 
     def stop(self, volume: str) -> None: ...
     def delete(self, volume: str) -> None: ...
-
-
-def wait_for(
-    what: str,
-    condition: Callable[[], object],
-    seconds: float = READY_DEADLINE_S,
-    every: float = POLL_S,
-) -> float:
-    """Seconds until `condition` was true. Raises NotDone after `seconds`."""
-    began = time.monotonic()
-    while not condition():
-        if time.monotonic() - began > seconds:
-            raise NotDone(f"{what}: not within {seconds:g} s")
-        time.sleep(every)
-    return time.monotonic() - began
 
 
 def programs(host: Host) -> list[str]:

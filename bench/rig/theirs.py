@@ -9,7 +9,8 @@ from pathlib import Path
 
 from bench.rig.glusterd_rpc import Glusterd, GlusterdBroken, GlusterdRefused
 from bench.rig.namespaces import Host, Process, Rig
-from bench.rig.sides import READY_DEADLINE_S, Brick, NotDone, as_installed, wait_for
+from bench.rig.sides import Brick, as_installed
+from bench.rig.waiting import READY_DEADLINE_S, NotDone, wait_for
 
 SOCKET = "/run/glusterd.socket"
 # what the package puts there; never this machine's own volumes or identity

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from bench.rig.guest import run_in_guest
 from bench.rig.namespaces import NETWORK, PREFIX_BITS
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.share import kernel_writer
 from bench.share.office import FLOATING, PASSWORD, USER, Office, until
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from bench import debian
 from bench.rig import guest, namespaces
 from bench.rig.namespaces import PREFIX_BITS, Host, Process, Rig
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 PACKAGES = (
     *("systemd", "systemd-sysv", "dbus", "btrfs-progs", "samba", "ctdb", "ethtool"),

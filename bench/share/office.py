@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.rig.namespaces import NETWORK, PREFIX_BITS, Rig
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 from bench.share.machines import Machine, with_prefix
 from gd2raft.features.share.files import UNCACHED
 

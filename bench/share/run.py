@@ -15,7 +15,7 @@ from pathlib import Path
 
 from bench.common import arguments, report
 from bench.common.proof import proved
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.share import machines
 from bench.share.load import Contenders, KernelClient
 from bench.share.machines import Machine

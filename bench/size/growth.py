@@ -7,7 +7,7 @@ import struct
 import time
 from collections.abc import Iterator
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.size.volume import NAME, ROUTE, Volume, cpu_s
 from gd2raft.brick import marks
 from gd2raft.brick.tree import gfid_of

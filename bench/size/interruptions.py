@@ -7,7 +7,7 @@ import time
 
 import psutil
 
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from bench.size.growth import expect
 from bench.size.volume import NAME, ROUTE, WAIT_S, Volume
 
@@ -44,7 +44,7 @@ def restart(volume: Volume) -> dict[str, float]:
     volume.until("half of the files are checked", lambda: volume.report()["files"] >= total / 2)
     time.sleep(1.5)  # The progress has just been stored, which would be the best case.
     expect("the check before the restart", volume.report()["result"], "running")
-    volume.peer.process.send_signal(signal.SIGSTOP)  # The workers would exit with the daemon.
+    volume.peer.send_signal(signal.SIGSTOP)  # The workers would exit with the daemon.
     time.sleep(2.0)
     first_half = _listed_bytes()
     for peer in volume.pool.peers:

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from bench.integrity import disks
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.rig.pool import GD2RAFT, GLUSTERD
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 
 MIB, BLOCK = 1 << 20, 4096
 LARGE_MIB, LARGE_FILES, SMALL_FILES, PER_DIRECTORY = 2048, 8, 5000, 100

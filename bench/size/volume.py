@@ -9,7 +9,9 @@ import psutil
 
 from bench.common import brick_files
 from bench.rig import ours
-from bench.rig.sides import Brick, wait_for
+from bench.rig.rest import Json
+from bench.rig.sides import Brick
+from bench.rig.waiting import wait_for
 
 NAME = "many"
 ROUTE = f"/v1/volumes/{NAME}"
@@ -33,17 +35,17 @@ class Volume:
         for place in self.places:
             place.host.run(["sync", "-f", place.path], timeout_s=WAIT_S)
 
-    def call(self, method: str, path: str, body: dict[str, ours.Json] | None = None) -> ours.Json:
+    def call(self, method: str, path: str, body: dict[str, Json] | None = None) -> Json:
         self.peer.close()  # The daemon may have closed the connection as idle.
         return self.peer.call(method, path, body)
 
-    def report(self) -> ours.Json:
+    def report(self) -> Json:
         return self.call("GET", f"{ROUTE}/check")
 
     def until(self, what: str, holds: Callable[[], object]) -> None:
         wait_for(what, holds, WAIT_S, POLL_S)
 
-    def run(self, action: str) -> ours.Json:
+    def run(self, action: str) -> Json:
         """Run a check or a repair without a rate limit, and return its report."""
         self.call("POST", f"{ROUTE}/{action}", {"rate-limit": 0})
         self.until(f"the {action} ends", lambda: self.report()["ended"])
@@ -54,8 +56,7 @@ class Volume:
 
     def shut_down(self, peer: ours.Peer) -> None:
         """Stop a peer's daemon and bricks, as a reboot does."""
-        peer.process.send_signal(signal.SIGTERM)
-        peer.process.wait(WAIT_S)
+        peer.kill(signal.SIGTERM, WAIT_S)
         pids = [str(pid) for pid, words in peer.host.processes().items() if "glusterfs" in words[0]]
         peer.host.run(["kill", *pids])
 

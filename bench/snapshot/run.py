@@ -17,7 +17,7 @@ from bench.common import report
 from bench.rig import guest, namespaces, ours, theirs
 from bench.rig.namespaces import RigError
 from bench.rig.ours import Gd2raft
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.snapshot import in_guest
 from bench.snapshot.volumes import Sample, Volume, alternate, populate, settle, shell
 

@@ -1,7 +1,7 @@
 """A mounted volume on which snapshots are timed while a client writes, with either daemon."""
 
+import itertools
 import os
-import threading
 import time
 import uuid
 from collections.abc import Callable, Sequence
@@ -9,16 +9,18 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.rig.glusterd_rpc import START, Glusterd
+from bench.rig.mounts import mount
 from bench.rig.namespaces import Host
-from bench.rig.sides import NotDone, wait_for
 from bench.rig.theirs import SOCKET
+from bench.rig.waiting import NotDone, wait_for
+from bench.rig.writer import Block, Writer, failures
 
 SNAPSHOT = 39
 """The procedure of the `gluster snapshot` commands."""
 CREATE, DELETE = "1", "2"
 INTERVAL_S = 0.002
 WRITES_AROUND = 5
-BLOCK = bytes(4096)
+BLOCK_BYTES = 4096
 
 
 class Sample(NamedTuple):
@@ -28,26 +30,9 @@ class Sample(NamedTuple):
     pause_s: float
 
 
-class Writer(threading.Thread):
-    """Rewrites one block with fsync, which is a request that glusterd's barrier holds back too."""
-
-    def __init__(self, path: Path) -> None:
-        super().__init__(daemon=True)
-        self._path = path
-        self.stop = threading.Event()
-        self.writes: list[tuple[float, float]] = []
-
-    def run(self) -> None:
-        with open(self._path, "wb", buffering=0) as file:
-            while not self.stop.wait(INTERVAL_S):
-                began = time.monotonic()
-                os.pwrite(file.fileno(), BLOCK, 0)
-                os.fsync(file.fileno())
-                self.writes.append((began, time.monotonic()))
-
-    def wait_for_writes(self) -> None:
-        wanted = len(self.writes) + WRITES_AROUND
-        wait_for("the client writes", lambda: len(self.writes) >= wanted, every=0.02)
+def _wait_for_writes(writer: Writer) -> None:
+    wanted = len(writer.writes) + WRITES_AROUND
+    wait_for("the client writes", lambda: len(writer.writes) >= wanted, every=0.02)
 
 
 class Volume:
@@ -58,30 +43,32 @@ class Volume:
     def __init__(self, host: Host, name: str, stored: Callable[[], int]) -> None:
         self._host, self._name, self._stored = host, name, stored
         command(host, START, {"volname": name, "flags": "0"})
-        target = host.directory / f"mount-{name}"
-        target.mkdir()
-        host.run(["mount", "-t", "glusterfs", f"{host.address}:/{name}", target])
-        self._mount = host.path(str(target))
+        self._mount = mount(host, f"{host.address}:/{name}", host.directory / f"mount-{name}")
 
     def sample(self) -> Sample:
         """Take a snapshot during writes, check that it is on the disk, and delete it."""
-        before, writer = self._stored(), Writer(self._mount / "written")
+        before = self._stored()
+        # Each write has an fsync, which is a request that glusterd's barrier holds back too.
+        rounds = itertools.repeat([Block(str(self._mount / "written"))])
+        writer = Writer(rounds, BLOCK_BYTES, INTERVAL_S)
         writer.start()
         try:
-            writer.wait_for_writes()
+            _wait_for_writes(writer)
             began = time.monotonic()
             self._call(
                 CREATE, volcount="1", volname1=self._name, flags="0", **{"no-timestamp": "1"}
             )
             ended = time.monotonic()
-            writer.wait_for_writes()
+            _wait_for_writes(writer)
         finally:
             writer.stop.set()
         writer.join()
+        if failed := failures(writer.writes):
+            raise NotDone(f"a write failed: {failed[0]}")
         if self._stored() != before + 1:
             raise NotDone(f"the snapshot of volume {self._name} is not on its disk")
         self._call(DELETE, **{"sub-cmd": "2"})
-        during = (end - start for start, end in writer.writes if start < ended and end > began)
+        during = (w.took_s for w in writer.writes if w.began < ended and w.began + w.took_s > began)
         return Sample(ended - began, max(during))
 
     def _call(self, kind: str, **entries: str) -> None:
@@ -112,7 +99,7 @@ def populate(brick: Path, count: int) -> None:
         handle = brick / ".glusterfs" / gfid.hex[:2] / gfid.hex[2:4] / str(gfid)
         for path in (file, handle):
             path.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(os.urandom(len(BLOCK)))
+        file.write_bytes(os.urandom(BLOCK_BYTES))
         os.setxattr(file, "trusted.gfid", gfid.bytes)
         os.link(file, handle)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from bench.common.report import ROOT
 from bench.integrity.pool import Pool
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.soak import samples
 from bench.soak.growth import Sample
 from bench.soak.journal import Journal

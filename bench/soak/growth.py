@@ -8,7 +8,7 @@ import statistics
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 GROWTH_MAX = 1.1
 

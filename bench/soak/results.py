@@ -5,7 +5,7 @@ from pathlib import Path
 import msgspec
 
 from bench.common import report
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.soak.growth import GROWTH_MAX, Trend
 
 

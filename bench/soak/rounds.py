@@ -6,7 +6,7 @@ import time
 
 from bench.integrity import second_site, snapshots
 from bench.integrity.cell import Cell
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.soak.journal import Journal
 
 SNAPSHOTS_KEPT = 4

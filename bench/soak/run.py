@@ -16,7 +16,7 @@ from bench.integrity.cell import Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
 from bench.rig import namespaces
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.soak import background, growth, samples
 from bench.soak.journal import Journal, note
 from bench.soak.results import Result

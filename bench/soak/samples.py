@@ -8,8 +8,8 @@ from pathlib import Path
 
 from bench.integrity import disks
 from bench.integrity.pool import Pool
-from bench.rig import ours
 from bench.rig.namespaces import Host
+from bench.rig.rest import Json, RestFailed, decoded, request_once
 
 DIRECTORIES = (disks.STATE, "/var/lib/glusterd", "/var/lib/misc", "/var/log/glusterfs", "/run")
 """Everything that gd2raft writes outside the bricks. In a rig, its own logs are among these."""
@@ -17,12 +17,8 @@ CALL_S = 10.0
 MIB = 1 << 20
 
 
-def request(
-    host: Host, method: str, path: str, body: Mapping[str, ours.Json] | None = None
-) -> ours.Json:
-    secret = host.path(f"{disks.STATE}/auth").read_text().strip()
-    with contextlib.closing(ours.Inside(host, CALL_S)) as connection:
-        return ours.decoded(ours.request(connection, secret, method, path, body, host.name))
+def request(host: Host, method: str, path: str, body: Mapping[str, Json] | None = None) -> Json:
+    return decoded(request_once(host, disks.STATE, method, path, body, CALL_S))
 
 
 def measure(pool: Pool, host: Host) -> dict[str, float]:
@@ -33,7 +29,7 @@ def measure(pool: Pool, host: Host) -> dict[str, float]:
         for name, pids in processes(pool, host).items():
             if pids:
                 values |= {f"{name} {what}": value for what, value in _usage(host, pids).items()}
-    except OSError, KeyError, http.client.HTTPException, ours.RestFailed:
+    except OSError, KeyError, http.client.HTTPException, RestFailed:
         return {}
     return values
 

@@ -22,7 +22,8 @@ from bench.common.orders import Orders
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
-from bench.rig.sides import BRICK, NotDone, count, wait_for
+from bench.rig.sides import BRICK, count
+from bench.rig.waiting import NotDone, wait_for
 from bench.space import allocations, tables, volumes
 from bench.space.tables import Outcome
 from bench.space.volumes import Client, Ledger

@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 from bench.common.orders import Answered, Orders, code_of
 from bench.rig.ours import Peer
-from bench.rig.rest_client import RestResponse
-from bench.rig.sides import NotDone
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import NotDone
 
 GIB = 1 << 30
 HELD_MAX = 3

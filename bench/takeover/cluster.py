@@ -19,10 +19,11 @@ import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.rig import ours
+from bench.rig import mounts
+from bench.rig.daemon import PROGRAMS, join_secret
 from bench.rig.namespaces import Host, Rig, RigError
-from bench.rig.pool import GLUSTERD, PROGRAMS, Pool
-from bench.rig.sides import wait_for
+from bench.rig.pool import GLUSTERD, Pool
+from bench.rig.waiting import wait_for
 
 ETC = Path("/etc/glusterfs")
 INSTALLED = Path("/var/lib/glusterd")
@@ -202,17 +203,14 @@ class Cluster:
 
     def mount(self, volume: str, server: int = 0) -> Client:
         where = self.outside.directory / "mnt" / volume
-        where.mkdir(parents=True)
         server_name = self.peers[server].name
         options = "direct-io-mode=enable"
         if self.ipv6:
             options += ",xlator-option=*.address-family=inet6"
         if others := ":".join(p.name for p in self.peers if p.name != server_name):
             options += f",backup-volfile-servers={others}"
-        source = f"{server_name}:/{volume}"
-        command = ["mount", "-t", "glusterfs", "-o", options, source, str(where)]
-        self.outside.run(command)
-        self.clients.append(Client(volume, self.outside.path(str(where)), self.pace_s))
+        path = mounts.mount(self.outside, f"{server_name}:/{volume}", where, options)
+        self.clients.append(Client(volume, path, self.pace_s))
         return self.clients[-1]
 
     # gd2raft
@@ -307,7 +305,7 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
     )
     config(peer).write_text(
         f'localstatedir = "{peer.directory}/state"\nrundir = "/run/gd2raft"\nlogdir = "{peer.directory}/log"\n'
-        + ours.join_setting(peer)
+        f'joinsecretfile = "{join_secret(peer.directory)}"\n'
     )
 
 

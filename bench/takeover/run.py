@@ -13,10 +13,11 @@ from collections.abc import Iterator, Sequence
 
 from bench.rig.getspec import getspec
 from bench.rig.namespaces import Host
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from bench.takeover.cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover.kills import at_point
 from bench.volfiles.compare import file_differences
+from gd2raft.core.options.name_search import LOOKUP_OPTIMIZE
 from gd2raft.core.options.protections import CURRENT_READS
 from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
@@ -93,19 +94,19 @@ def make(cluster: Cluster, more: int) -> list[str]:
         return list(shapes)
     cluster.gluster("volume", "rebalance", "spread", "start")
     # not by `rebalance status`: asked while the process ends, glusterd may stay "in progress"
-    states = [peer.directory / "lib/vols/spread/node_state.info" for peer in cluster.peers]
-    wait_for(
-        "the rebalance has ended",
-        lambda: all("status=3" in state.read_text().split() for state in states),
-        READY_S,
-        every=1.0,
-    )
+    wait_for("the rebalance ends", lambda: _is_rebalanced(cluster, "spread"), READY_S, every=1.0)
     elsewhere(cluster)
     places = [f"{peer.name}:{BRICKS}/thin" for peer in cluster.peers[:2]]
     thin = ["replica", "2", "thin-arbiter", "1", *places, cluster.thin_arbiter()]
     cluster.gluster("volume", "create", "thin", *thin, "force")
     cluster.gluster("volume", "start", "thin")
     return [*shapes, "far", "thin"]
+
+
+def _is_rebalanced(cluster: Cluster, volume: str) -> bool:
+    """Return whether every glusterd has recorded a completed rebalance."""
+    states = [peer.directory / f"lib/vols/{volume}/node_state.info" for peer in cluster.peers]
+    return all("status=3" in state.read_text().split() for state in states)
 
 
 def _protect_quotad(cluster: Cluster) -> None:
@@ -151,6 +152,8 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     hook.chmod(0o755)
     processes = _working(cluster)
     before, files = printed(cluster, volumes), volfiles(cluster, volumes)
+    rebalanced = [volume for volume in volumes if _is_rebalanced(cluster, volume)]
+    _expect_lookup_optimize(before, rebalanced, "off")
     code: list[str] = []
     for peer in cluster.peers:
         began = time.monotonic()
@@ -168,6 +171,8 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
         if "option least-prio-threads " not in theirs:  # This default differs on purpose.
             ours = ours.replace("    option least-prio-threads 64\n", "")
+        if any(key.split(".")[0] == volume for volume in rebalanced):  # So does this one.
+            ours = ours.replace("    option lookup-optimize off\n", "")
         for difference in file_differences(theirs, ours, f"{key.rpartition('/')[2]}.vol"):
             yield f"{name} {key}: {difference}"
 
@@ -196,6 +201,7 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     bricks, before = cluster.processes(), printed(cluster, volumes)
     taken_over = before[f"volume get {volumes[0]} all"]
     before["volume get new all"] = _without_safe_defaults(before["volume get new all"], taken_over)
+    _expect_lookup_optimize(before, volumes, "on")
     for peer in cluster.peers:
         began = time.monotonic()
         # The first undo gives the mount of the new volume glusterd's graph, while its log is open.
@@ -211,6 +217,18 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
             for lines in (before[command], text)
         )
         yield from _lines(f"{command}, back", old, new)
+
+
+def _expect_lookup_optimize(
+    expected: dict[str, list[str]], volumes: Sequence[str], value: str
+) -> None:
+    """Change the expected output. Unlike glusterd, gd2raft turns the option off after a rebalance."""
+    shown = f"{value} (DEFAULT)"
+    for volume in volumes:
+        lines = expected[f"volume get {volume} all"]
+        for number, line in enumerate(lines):
+            if named := re.match(rf"{re.escape(LOOKUP_OPTIMIZE)} +", line):
+                lines[number] = (named[0] + shown).ljust(len(line))
 
 
 def _without_safe_defaults(lines: list[str], of_glusterd: list[str]) -> list[str]:

@@ -26,11 +26,11 @@ ENTRY_POINT = f"""#!{sys.executable}
 import sys
 
 sys.path[:0] = {PACKAGES!r}
-from gd2raft.as_glusterd import main
+from bench.upstream.as_glusterd import main
 
 sys.exit(main())
 """
-"""The installed `gd2raft-glusterd`, except that it always runs the code of this checkout."""
+"""It replaces `glusterd`, and always runs the code of this checkout."""
 TICKS = "cut -d ' ' -f 16,17 /proc/1/stat > /var/log/ticks"
 """Records the CPU time of all processes that have ended."""
 IMAGE, IMAGE_SIZE = "btrfs.img", "8G"

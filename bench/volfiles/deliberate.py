@@ -41,7 +41,7 @@ NOT_COMPARED = {
         "The protection whole-mounts refuses the mounts of subdirectories.",
         "gd2raft/core/security/whole_mounts.py",
     ),
-    "a replicate xlator above each brick of a distribute volume that has grown or moved files": (
+    "a replicate xlator above each brick of a distribute volume whose files are moved": (
         "Its clients take the locks on which the careful mover relies.",
         "volgen/gd2volgen/graph.py",
     ),

@@ -18,9 +18,10 @@ import msgspec
 
 import gd2volgen
 from bench.rig.glusterd_rpc import GlusterdRefused
-from bench.rig.ours import Gd2raft, RestFailed
-from bench.rig.sides import wait_for
+from bench.rig.ours import Gd2raft
+from bench.rig.rest import RestFailed
 from bench.rig.theirs import RealGlusterd
+from bench.rig.waiting import wait_for
 from bench.volfiles.cases import BRICKS, HOSTS, VolumeState, Words
 from gd2volgen.tables import option_table
 

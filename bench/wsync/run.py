@@ -16,7 +16,8 @@ from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
-from bench.rig.sides import fresh_bricks, wait_for
+from bench.rig.sides import fresh_bricks
+from bench.rig.waiting import wait_for
 from gd2raft.devices import command_lines
 
 OPTIONS = {

@@ -17,8 +17,8 @@ def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
     """Start the daemons of bench/rig/ours.py from a fork server (see kit/forked.py)."""
 
     def launch(peer: ours.Peer, command: Command) -> None:
-        with (peer.host.directory / ours.LOG).open("ab") as log:
-            peer._process = Forked(command, log, log, peer.host.pid)
+        with peer.log.open("ab") as log:
+            peer.process = Forked(command, log, log, peer.host.pid)
 
     if BY_DEFAULT:
         monkeypatch.setattr(ours.Peer, "launch", launch)

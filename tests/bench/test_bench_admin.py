@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from bench.admin import contents, events, failures, outcomes, precautions, trace
+from bench.admin import events, failures, outcomes, precautions, trace
 from bench.admin.draws import bursts, coverage
+from bench.admin.draws.access import ABSENT_CLIENT
 from bench.admin.draws.dice import Dice, Unfit
 from bench.admin.events import JUDGE, Event, Kind, gd2
 from bench.admin.outcomes import Outcome
@@ -21,10 +22,11 @@ from bench.admin.writers import Mode, Writers
 from bench.common.report import DOCS
 from bench.integrity import bricks
 from bench.integrity.volume_types import TYPES
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from gd2cli.main import command
 from gd2cli.words import parse
 from gd2raft.core import model
+from gd2raft.core.events import Event as PoolEvent
 from gd2raft.core.kv import Versioned
 from gd2raft.core.storage.devices import Device
 from gd2raft.features.georep.records import Session
@@ -66,7 +68,7 @@ def pools() -> list[State]:
     first = volume(sets=2)
     device = Device(id="d", peer_id="p0", path="/d", provisioner="loop")
     stopped = volume("v2", 1, state=model.VolumeState.STOPPED)
-    options = {"features.quota": "on", "features.shard": "on"}
+    options = {"features.quota": "on", "features.shard": "on", "auth.allow": ABSENT_CLIENT}
     found = [state_of(volume(width=2, options=options, capacity=1 << 30), stopped)]
     for number, status in enumerate(("Started", "Paused", "Stopped")):
         snapshot = Snapshot(
@@ -77,6 +79,7 @@ def pools() -> list[State]:
             state=status,  # type: ignore[arg-type]
         )  # fmt: skip
         more = {snapshot.key: snapshot, session.store_key: session, "devices/d": device}
+        more[model.CLUSTER] = model.Cluster(id="c", closed=True, clients=(ABSENT_CLIENT,))
         others = "users/ann volume-tls webhooks/w options/groups/g features/alerts/receivers/chat"
         more |= dict.fromkeys(others.split(), model.GlobalOptions())
         found.append(state_of(first, volume("v2"), volume("v3"), peers=5, more=more))
@@ -167,6 +170,7 @@ def outcome(code: int, changes: dict[str, str] | None, effects: tuple[str, ...] 
 
 
 UPDATE = {"volumes/v1": "update"}
+AUDITED = {f"{model.AUDIT}1.1": PoolEvent(name="VOLUME_SET", at=1.0, user="root")}
 
 
 @pytest.mark.parametrize(
@@ -188,10 +192,18 @@ def test_a_command_is_compared_with_its_dry_run(
     answer: Outcome, options: dict[str, str] | None, fault: str
 ) -> None:
     before = state_of(volume())
-    after = before if options is None else state_of(volume(options=options), revision=2)
+    after = before
+    if options is not None:
+        after = state_of(volume(options=options), revision=2, more=AUDITED)
     found = list(outcomes.faults_of_undisturbed(answer, before, after))
     assert len(found) == bool(fault)
     assert all(fault in text for text in found)
+
+
+def test_a_change_must_be_in_the_audit_trail() -> None:
+    after = state_of(volume(options={"a": "b"}), revision=2)
+    found = outcomes.faults_of_undisturbed(outcome(0, UPDATE), state_of(volume()), after)
+    assert list(found) == ["it is not in the audit trail, but has changed volumes/v1"]
 
 
 @pytest.mark.root
@@ -274,15 +286,6 @@ def test_copies_whose_times_differ_by_whole_seconds_are_found() -> None:
 
     assert bricks.with_split_times([brick(5), brick(6)]) == {"f"}
     assert not bricks.with_split_times([brick(5), brick(5)])
-
-
-def test_only_the_first_lookup_of_a_changed_name_is_excused_in_a_snapshot() -> None:
-    explains = contents.half_done(["a/new"]).explains
-    error = "gave 'Transport endpoint is not connected' before it was listed"
-    assert explains(f"'a/new' {error}")
-    assert not explains(f"'a/old' {error}")
-    assert not explains("'a/new' gave other bytes before it was listed")
-    assert not explains("'a/new' is missing")
 
 
 @pytest.mark.parametrize("place", sorted(set(failures.EXCUSES.values())))

@@ -16,7 +16,7 @@ from bench.chaos.restarts import Restart
 from bench.chaos.tables import Outcome
 from bench.chaos.verdict import State
 from bench.common import report
-from bench.rig.rest_client import RestResponse
+from bench.rig.rest import RestResponse
 from gd2raft.core import model
 
 RUN_S = 300.0

@@ -1,6 +1,5 @@
 """Real daemons whose disks stall together, with the fault of `bench chaos`."""
 
-import contextlib
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -10,8 +9,8 @@ import pytest
 
 from bench.chaos import faults
 from bench.chaos.pool import Daemon, Pool
-from bench.rig.ours import Inside, request
-from bench.rig.sides import wait_for
+from bench.rig.rest import request_once
+from bench.rig.waiting import wait_for
 from gd2raft.store.raft.settings import Settings
 
 STALL_S = 1.5 * Settings().election_max_s
@@ -19,9 +18,7 @@ STALL_S = 1.5 * Settings().election_max_s
 
 def commit(daemon: Daemon) -> None:
     """Make a change over a connection whose timeout outlasts the stall."""
-    secret = (daemon.state / "auth").read_text().strip()
-    with contextlib.closing(Inside(daemon.host, 60)) as connection:
-        request(connection, secret, "POST", "/v1/cluster/voters", {"voters": 3}, "the leader")
+    request_once(daemon.host, daemon.state, "POST", "/v1/cluster/voters", {"voters": 3})
 
 
 @pytest.mark.real

@@ -5,7 +5,8 @@ import pytest
 from bench.commands import rounds, run
 from bench.common.report import Samples
 from bench.rig.namespaces import Host
-from bench.rig.sides import Brick, NotDone
+from bench.rig.sides import Brick
+from bench.rig.waiting import NotDone
 
 pytestmark = pytest.mark.fast
 

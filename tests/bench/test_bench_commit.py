@@ -9,7 +9,7 @@ import pytest
 
 from bench.commit import etcd_wire, run
 from bench.commit.etcd_wire import EtcdConnection, EtcdError
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 pytestmark = pytest.mark.fast
 T = 20.0

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from bench.rig.namespaces import Process, Rig, RigError, address_of
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 pytestmark = pytest.mark.real
 DEADLINE_S = 30.0

@@ -12,7 +12,8 @@ from bench.commands.orders import Order, Orders
 from bench.common.report import Samples
 from bench.rig import ours, theirs
 from bench.rig.namespaces import why_not
-from bench.rig.sides import NotDone
+from bench.rig.rest import Json
+from bench.rig.waiting import NotDone
 
 ORDERS = Orders("v")
 BRICKS = ["10.77.0.1:/b/x", "10.77.0.2:/b/x"]
@@ -69,7 +70,7 @@ BRICKS = ["10.77.0.1:/b/x", "10.77.0.2:/b/x"]
     ],
 )
 def test_a_command_means_the_same_on_both_sides(
-    order: Order, words: str, entries: dict[str, str], request_: ours.Json
+    order: Order, words: str, entries: dict[str, str], request_: Json
 ) -> None:
     assert order.words == words
     assert ({"volname": "v"} | entries).items() <= order.rpc[1].items()

@@ -20,7 +20,7 @@ from bench.crowd.board import REMEMBERED, Board
 from bench.peers import against, peers_report, rivals, run, wide_sizes
 from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 from devtools import needs
 
 ROOT = Path(__file__).resolve().parents[2]

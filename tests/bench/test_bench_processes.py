@@ -3,7 +3,7 @@
 import itertools
 
 from bench.commands import process_report
-from bench.commands.process_orders import CHANGES, READS
+from bench.commands.process_orders import CHANGES, COMMON_READS, FEATURE_READS, READS
 from bench.commands.processes import CLICK, CURL, GD2, GLUSTER, GLUSTERD, SIZES, name_of
 from bench.common import report
 
@@ -28,5 +28,5 @@ def test_the_manual_shows_the_worst_ratios_first_and_then_the_common_commands(
     names = [row.split(" | ")[0].removeprefix("| ") for row in table.splitlines()[2:]]
     assert [*names[:2], names[-1]] == list(slow)
     assert len(names) == process_report.WORST_SHOWN + 1
-    reads = len(READS) * len(SIZES)
+    reads = len(COMMON_READS) * len(SIZES) + len(FEATURE_READS)
     assert f"met in {reads - 2} of {reads}" in summary

@@ -15,7 +15,7 @@ from bench.integrity import limits, results, run
 from bench.integrity.versus import records as versus
 from bench.repair import results as repairs
 from bench.rig import theirs
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 pytestmark = pytest.mark.fast
 

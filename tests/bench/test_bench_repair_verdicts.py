@@ -10,13 +10,13 @@ import pytest
 from bench.integrity.fragments import encode
 from bench.repair import verdicts
 from bench.repair.assembly import Stock
-from bench.repair.bricks import BAD_FILE, GFID, Brick, Image, Node, State
 from bench.repair.choices import choices
-from bench.repair.content import Content
 from bench.repair.layouts import LAYOUTS
 from bench.repair.plans import Action, Choice, Problem
 from bench.repair.prospects import assess, reason_for_choice
 from bench.repair.truth import Truth
+from bench.rig.damage.bricks import BAD_FILE, GFID, Brick, Image, Node, State
+from bench.rig.damage.content import Content
 
 DATA = random.Random(1).randbytes(5000)
 FILE = Node(stat.S_IFREG | 0o644, Content.of(DATA), {GFID: b"f" * 16}, inode=2)

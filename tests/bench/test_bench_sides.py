@@ -7,9 +7,11 @@ import pytest
 
 from bench.rig.glusterd_rpc import GlusterdRefused
 from bench.rig.namespaces import Rig
-from bench.rig.ours import Peer, RestFailed
-from bench.rig.sides import fresh_bricks, wait_for
+from bench.rig.ours import Peer
+from bench.rig.rest import RestFailed
+from bench.rig.sides import fresh_bricks
 from bench.rig.theirs import RealGlusterd
+from bench.rig.waiting import wait_for
 
 pytestmark = pytest.mark.real
 SECRET = "11223344" * 8
@@ -48,7 +50,7 @@ def test_our_client_signs_each_request_and_keeps_its_connection(tmp_path: Path) 
         (peer.directory / "state").mkdir()
         (peer.directory / "state" / "auth").write_text(SECRET + "\n")
         peer.launch([sys.executable, "-c", STAND_IN, rig.hosts[0].address])
-        wait_for("the stand-in answers", peer.ping, 30)
+        wait_for("the stand-in answers", peer.answers, 30)
         assert peer.id == "some-id"
         first = peer.call("POST", "/v1/volumes", {"name": "v"})
         assert (first["method"], first["body"]) == ("POST", {"name": "v"})

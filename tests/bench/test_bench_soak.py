@@ -11,7 +11,7 @@ from bench.integrity.cell import WrongBytes
 from bench.integrity.changes import Changes
 from bench.integrity.tree import read_tree
 from bench.integrity.volume_types import TYPES
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 from bench.soak import run
 from bench.soak.growth import Sample, Trend, trends
 from bench.soak.journal import Journal

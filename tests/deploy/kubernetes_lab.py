@@ -10,8 +10,9 @@ from typing import Any
 
 import kubernetes_tools as tools
 import systemd_machine
-from kit.waiting import until
 from systemd_machine import HERE, SystemdMachine
+
+from bench.rig.waiting import until
 
 BUSYBOX = "lab.invalid/busybox:1"
 PAUSE = ("sh", "-c", "trap exit TERM; sleep inf & wait")  # Process 1 ignores untrapped signals.

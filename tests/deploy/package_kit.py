@@ -8,10 +8,11 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from built_packages import INSTALL_S
 from deploy_machines import ROOT
-from kit.waiting import until
-from playbook_kit import INSTALL_S
 from systemd_machine import SystemdMachine, systemd_machine
+
+from bench.rig.waiting import until
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
 PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")

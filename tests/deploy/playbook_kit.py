@@ -6,6 +6,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+import built_packages
 import pytest
 from deploy_machines import ROOT
 
@@ -13,7 +14,6 @@ from bench.rig.namespaces import Host
 from gd2raft import __version__
 
 PEERS = 2
-INSTALL_S = 500.0  # The first package of a checkout downloads Python.
 NEWER = f"{__version__}.1"
 NAMES = f"gd2raft-{__version__}", f"gd2raft-{NEWER}"
 GLUSTERD_INFO = "/var/lib/glusterd/glusterd.info"
@@ -57,19 +57,14 @@ def tools() -> None:
         [ROOT / "dev", "ansible", "ansible-playbook", "--version"],
         capture_output=True,
         text=True,
-        timeout=INSTALL_S,
+        timeout=built_packages.INSTALL_S,
     )
     assert done.returncode == 0, done.stderr
 
 
 @pytest.fixture(scope="module")
 def bundle(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    made = tmp_path_factory.mktemp("bundle") / "gd2raft.tar"
-    done = subprocess.run(
-        [ROOT / "dev", "bundle", made], capture_output=True, text=True, timeout=INSTALL_S
-    )
-    assert done.returncode == 0, done.stderr
-    return made
+    return built_packages.bundle(tmp_path_factory)
 
 
 def newer(bundle: Path, target: Path) -> Path:

@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from deploy_machines import DEPLOY, PREPARE_S, make_root
-from kit.waiting import until
 
 from bench.rig.namespaces import Process, Rig
+from bench.rig.waiting import until
 
 INIT = "/lib/systemd/systemd"
 BOOT_S = 60.0

@@ -9,11 +9,13 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
 from deploy_machines import ROOT
-from kit.waiting import until
-from package_kit import WAIT_S, extension_wheel, machine_with, run
+from package_kit import WAIT_S, extension_wheel, machine_with
 from systemd_machine import HERE, SystemdMachine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600), pytest.mark.xdist_group("carried")]
 
@@ -41,9 +43,7 @@ server.serve_forever()
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SystemdMachine]:
     if why := why_not():
         pytest.skip(why)
-    package = tmp_path_factory.mktemp("package") / "now.deb"
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package)
-    with machine_with(package) as made:
+    with machine_with(built_packages.debian_package(tmp_path_factory)) as made:
         made.done("PYTHONHOME=/usr dpkg --install now.deb")
         yield made
 

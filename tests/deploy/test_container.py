@@ -6,15 +6,16 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import psutil
 import pytest
 from container_kit import blocks, container_host, reboot, write
 from deploy_machines import DEPLOY, ROOT
-from kit.waiting import until
 from package_kit import WAIT_S, install_tools, run
 
 from bench import debian
 from bench.rig.namespaces import Host, Rig
+from bench.rig.waiting import until
 from bench.share.machines import Machine
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -69,7 +70,7 @@ class Podman:
 
 
 @pytest.fixture(scope="module")
-def podman() -> Iterator[Podman]:
+def podman(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Podman]:
     install_tools()
     # pytest's directories may be in memory, where the daemon refuses to keep its state.
     with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
@@ -77,7 +78,8 @@ def podman() -> Iterator[Podman]:
         try:
             architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True)
             package = f"{context}/gd2raft_test_{architecture.strip()}.deb"
-            run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package)
+            Path(context).mkdir()
+            built_packages.debian_package(tmp_path_factory).copy(package)
             run("tar", "-cf", base, "-C", debian.minimal_root(12), ".")
             made("import", "--change=ENV PATH=/usr/sbin:/usr/bin", base, "localhost/base")
             options = ("--isolation=chroot", "--pull=never", "--build-arg=BASE=localhost/base")

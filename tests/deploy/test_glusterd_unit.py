@@ -7,13 +7,13 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
-from deploy_machines import ROOT
-from kit.waiting import until
 from old_packages import old_package
 from package_kit import BRICKS, WAIT_S, run
 from systemd_machine import HERE, SystemdMachine, systemd_machine, why_not
 
+from bench.rig.waiting import until
 from gd2raft.gluster.glusterd_guard import MARKER
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(2400)]
@@ -44,7 +44,7 @@ def machine() -> Iterator[SystemdMachine]:
 def packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory with our package as now.deb, and GlusterFS's packages for a reinstallation."""
     directory = tmp_path_factory.mktemp("packages")
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", directory / "now.deb")
+    built_packages.debian_package(tmp_path_factory).copy_into(directory)
     installed = ["dpkg-query", "--show", "--showformat=${Package}=${Version} "]
     installed += [*GLUSTERFS.split(), "glusterfs-common"]
     versions = subprocess.check_output(installed, text=True).split()

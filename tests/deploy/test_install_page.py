@@ -3,17 +3,17 @@ says that systemd does.
 """
 
 import re
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
 from deploy_machines import ROOT
-from kit.waiting import until
-from playbook_kit import INSTALL_S, NEWER, STATE, newer
+from playbook_kit import NEWER, STATE, newer
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 
+from bench.rig.waiting import until
 from gd2raft import __version__
 
 sys.path.insert(0, str(ROOT / "tests" / "docs"))
@@ -51,12 +51,7 @@ HEALTHY = "healthy: 1 peer, 0 volumes (0 started)"
 
 @pytest.fixture(scope="module")
 def bundle(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    made = tmp_path_factory.mktemp("bundle") / f"gd2raft-{__version__}.tar"
-    done = subprocess.run(
-        [ROOT / "dev", "bundle", made], capture_output=True, text=True, timeout=INSTALL_S
-    )
-    assert done.returncode == 0, done.stderr
-    return made
+    return built_packages.bundle(tmp_path_factory)
 
 
 @pytest.fixture

@@ -6,20 +6,21 @@ The node runs systemd and is not a peer. The tests share it, and the last one sh
 import os
 import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
 import yaml
 from deploy_machines import DEPLOY, ROOT
 from kit.csi import MIB, prepare_volume
-from kit.machine import Namespaced
+from kit.machine import ForkingNamespaced
 from kit.network import defaults
 from kit.pool import Pool
-from kit.waiting import until
 from kubernetes_lab import LOGS, WAIT_S, Cluster, kubernetes, why_not
 from systemd_machine import HERE
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(3600)]
 
@@ -37,9 +38,7 @@ done"""
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     if why := why_not():
         pytest.skip(why)
-    package = tmp_path_factory.mktemp("package") / "now.deb"
-    build = ["env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package]
-    subprocess.run(build, check=True)
+    package = built_packages.debian_package(tmp_path_factory)
     with kubernetes(neighbours=3) as cluster:
         for file in (package, *DEPLOY.glob("kubernetes/*.yaml")):
             shutil.copy(file, cluster.node.path(HERE))
@@ -51,7 +50,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 @pytest.fixture(scope="module")
 def pool(lab: Cluster) -> Iterator[Pool]:
     """Form the pool, and connect the cluster to it with the manual's commands."""
-    pool = defaults(Pool([Namespaced(lab.node.rig, host) for host in lab.node.rig.hosts[1:]]))
+    pool = defaults(Pool([ForkingNamespaced(host) for host in lab.node.rig.hosts[1:]]))
     try:
         for name, text in prepare_volume(pool.start().admit(lab.node.host.address).form()).items():
             lab.put(name, text)

@@ -4,8 +4,9 @@ import re
 
 import pytest
 from deploy_machines import ROOT
-from kit.waiting import until
 from systemd_machine import systemd_machine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 UNITS = "/etc/systemd/system"
@@ -35,7 +36,10 @@ def test_a_client_that_starts_before_the_server_mounts_later() -> None:
             " && systemctl start /mnt/data && echo text > /mnt/data/file"
             " && systemctl stop /mnt/data gd2raft && gd2raft stop-processes"
         )
-        assert "dependency" in machine.type("systemctl start docker").out
+        # If systemd takes the failed mount for a started one, only the assertion stops the service.
+        assert re.search("dependency|Assertion failed", machine.type("systemctl start docker").out)
+        alone = machine.type("systemctl start --job-mode=ignore-dependencies docker")
+        assert "Assertion failed" in alone.out
         machine.done("systemctl enable --now mount-mnt-data")
         state = "systemctl show -p SubState --value mount-mnt-data"
         until(lambda: machine.done(state) == "auto-restart", "the first attempt fails", 90)

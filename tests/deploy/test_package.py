@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
 from deploy_machines import ROOT
-from kit.waiting import until
 from package_kit import (
     BRICKS,
     LINKS,
@@ -18,6 +18,8 @@ from package_kit import (
     without_a_daemon,
 )
 from systemd_machine import SystemdMachine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -31,10 +33,8 @@ AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
 
 @pytest.fixture
-def package(tmp_path: Path) -> Path:
-    file = tmp_path / "now.deb"
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", file)
-    return file
+def package(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return built_packages.debian_package(tmp_path_factory).copy_into(tmp_path)
 
 
 def add_newer_package(package: Path, machine: SystemdMachine) -> None:

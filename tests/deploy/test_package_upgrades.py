@@ -5,13 +5,14 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
-from deploy_machines import ROOT
-from kit.waiting import until
 from old_packages import old_package
-from package_kit import BRICKS, PEERS, WAIT_S, extension_wheel, machine_with, run, start_peer
+from package_kit import BRICKS, PEERS, WAIT_S, extension_wheel, machine_with, start_peer
 from releases import Release, git
 from systemd_machine import HERE, SystemdMachine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -28,8 +29,8 @@ WRITER = (
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("packages")
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", directory / "now.deb")
-    run(ROOT / "dev", "bundle", directory / "now.tar")
+    built_packages.debian_package(tmp_path_factory).copy_into(directory)
+    built_packages.bundle(tmp_path_factory).copy(directory / "now.tar")
     extension_wheel(directory)
     return directory
 

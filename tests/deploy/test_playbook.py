@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pytest
 from deploy_machines import DEPLOY, ROOT, Machines, machines
-from kit.waiting import until
 from playbook_kit import (
     GLUSTERD_INFO,
     NEWER,
@@ -28,6 +27,7 @@ from playbook_kit import (
 )
 
 from bench.rig.namespaces import Host
+from bench.rig.waiting import until
 from gd2raft import __version__
 from gd2raft.gluster.glusterd_guard import MARKER
 

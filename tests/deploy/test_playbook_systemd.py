@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 from deploy_machines import Machines
-from kit.waiting import until
 from playbook_kit import bundle, changes, tools
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 
 from bench import debian
+from bench.rig.waiting import until
 
 __all__ = ["bundle", "tools"]  # pytest finds these by name.
 

@@ -6,9 +6,9 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import built_packages
 import pytest
 from deploy_machines import DEPLOY, ROOT
-from kit.waiting import until
 from old_packages import old_package
 from package_kit import (
     BRICKS,
@@ -21,6 +21,8 @@ from package_kit import (
     without_a_daemon,
 )
 from systemd_machine import HERE, SystemdMachine, systemd_machine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -58,9 +60,11 @@ def test_rpmlint_reports_only_what_its_configuration_explains(package: Path) -> 
     run("rpmlint", "--strict", "--config", DEPLOY / "package/rpm/rpmlint.toml", package)
 
 
-def test_the_rpm_has_the_files_of_the_debian_package(package: Path, tmp_path: Path) -> None:
-    run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", tmp_path / "now.deb")
-    run("dpkg-deb", "--extract", tmp_path / "now.deb", root := tmp_path / "root")
+def test_the_rpm_has_the_files_of_the_debian_package(
+    package: Path, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    root = tmp_path / "root"
+    run("dpkg-deb", "--extract", built_packages.debian_package(tmp_path_factory), root)
     files = (path for path in root.rglob("*") if not path.is_dir(follow_symlinks=False))
     in_deb = {f"/{path.relative_to(root)}" for path in files}
     listing = ["rpm", "-qp", "--queryformat", "[%{FILEMODES:perms} %{FILENAMES}\n]", str(package)]

@@ -3,13 +3,14 @@
 from collections.abc import Iterator
 
 import pytest
-from kit.machine import Namespaced
+from kit.machine import ForkingNamespaced
 from kit.network import defaults, mounted
 from kit.peer import Peer
 from kit.pool import Pool
-from kit.waiting import until
 from searches import LONG
 from systemd_machine import SystemdMachine, systemd_machine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -64,7 +65,7 @@ def machine() -> Iterator[SystemdMachine]:
 @pytest.fixture
 def other(machine: SystemdMachine) -> Iterator[Peer]:
     """The second server, which stays up and mounts the volume."""
-    pool = defaults(Pool([Namespaced(machine.rig, machine.rig.hosts[1])]))
+    pool = defaults(Pool([ForkingNamespaced(machine.rig.hosts[1])]))
     try:
         yield pool.start()[0]
     finally:

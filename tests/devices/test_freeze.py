@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.commands.step_kinds import MakeStorage, SetUpDevice
 from gd2raft.devices import freeze
 from gd2raft.devices.freeze import Hold

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 import psutil
 import pytest
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.devices import pause
 from gd2raft.devices.pause import Pauses, is_stopped
 from gd2raft.devices.run_command import ProvisionFailed

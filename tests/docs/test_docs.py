@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 from docs_console import ROOT, Block, blocks, steps
 from docs_shell import BIN, COMMAND_S, Output, Shell
-from kit.peer import REST_PORT
 from kit.pool import Pool, open_pool
 
 from bench.integrity.operations import OPERATIONS
+from bench.rig.rest import CLIENT_PORT
 from gd2cli import main
 from gd2cli.tree import WordsCommand
 
@@ -163,7 +163,7 @@ def test_the_marked_commands_work_in_order(pool: Pool, monkeypatch: pytest.Monke
     """
     first = pool[0]
     monkeypatch.chdir(first.directory)
-    monkeypatch.setenv("GD2_ENDPOINTS", f"http://{first.address}:{REST_PORT}")
+    monkeypatch.setenv("GD2_ENDPOINTS", f"http://{first.address}:{CLIENT_PORT}")
     monkeypatch.setenv("GD2_AUTH_SECRET", (first.state / "auth").read_text().strip())
     monkeypatch.setenv("NO_COLOR", "1")
     with contextlib.closing(Shell(first.directory)) as shell:

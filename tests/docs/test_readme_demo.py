@@ -8,15 +8,15 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from urllib.request import Request
+from urllib.request import ProxyHandler, Request, build_opener
 
 import psutil
 import pytest
 from docs_console import ROOT
 from docs_shell import Shell
-from kit.waiting import until
 
-from bench import clean, demo
+from bench import clean
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -75,7 +75,7 @@ def terminal():
 def log_in(address, user, secret):
     body = json.dumps({"user": user, "secret": secret}).encode()
     request = Request(f"{address}/session", body, {"Content-Type": "application/json"})
-    with demo.HTTP.open(request, timeout=STOP_S) as answer:
+    with build_opener(ProxyHandler({})).open(request, timeout=STOP_S) as answer:
         return json.load(answer)
 
 

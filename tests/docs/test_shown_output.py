@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 from docs_console import blocks
 from docs_examples import PAGES, Site, examples_of, on_server, page, sites
-from kit.waiting import until
 
 from bench.rig import machine
+from bench.rig.waiting import until
 
 MIB = 1 << 20
 ROLES = {r"\b(leader|voter|follower)\b": "ROLE"}

@@ -6,7 +6,7 @@ import pytest
 from docs_console import ROOT, blocks
 
 from bench.common.browser import Page, open_page
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(600)]
 

@@ -13,12 +13,13 @@ from typing import Any
 
 import pytest
 from kit.disks import ThinVolumes
-from kit.machine import Loopback
-from kit.peer import Peer, PeerResponse
+from kit.machine import ForkingLoopback
+from kit.peer import Peer
 from kit.snapshots import Scenario, checksums, fill
 from kit.traps import WITH_TRAPS, Points
-from kit.waiting import until
 
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 from gd2raft.devices.snapshots import thin_kernel
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -51,7 +52,7 @@ def new_disk(number: int, size: int) -> str:
 @pytest.fixture(scope="module")
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
     """Start the daemon. It is never stopped, because the guest's power is cut."""
-    peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
+    peer = Peer(ForkingLoopback("127.18.0.1", tmp_path_factory.mktemp("p")))
     quick = "from gd2raft.devices import manager, pause; manager.RETRY_S, pause.PAUSE_S = 2.0, 40.0"
     peer.altered(f"{WITH_TRAPS}\n{quick}", after_imports=True)
     eventually(peer.start().answers, "the daemon answers")
@@ -126,7 +127,7 @@ def test_a_restore_keeps_an_enlarged_volume_and_spares_its_thin_pool(peer: Peer)
     ThinVolumes(peer, new_disk(10, 2 * GIB), "grown", pool_size="300M").create("grown")
     alone, shared = (peer.directory / "grown" / name for name in ("grown", "grown-shared"))
 
-    def post(path: str, **body: object) -> PeerResponse:
+    def post(path: str, **body: object) -> RestResponse:
         return peer.call("POST", f"/v1/{path}", body or None, timeout_s=3 * WAIT_S)
 
     assert post("volumes/grown/start").status == 200

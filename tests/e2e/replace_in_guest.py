@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from kit.machine import Loopback
+from kit.machine import ForkingLoopback
 from kit.peer import Peer
-from kit.waiting import until
 
 from bench.advice.follower import Follower, is_well
+from bench.rig.waiting import until
 
 assert "User Mode Linux" in Path("/proc/cpuinfo").read_text(), "these tests need their guest"
 
@@ -74,7 +74,7 @@ def reinstall_and_follow(peer: Peer, console: Console) -> list[str]:
 
 
 def test_the_pool_survives_the_loss_of_a_system_disk_and_of_a_server(tmp_path: Path) -> None:
-    peers = [Peer(Loopback(f"127.18.0.{n}", tmp_path / str(n))).start() for n in (1, 2, 3)]
+    peers = [Peer(ForkingLoopback(f"127.18.0.{n}", tmp_path / str(n))).start() for n in (1, 2, 3)]
     first, second, third = peers
     for peer, disk in zip(peers, DISKS, strict=True):
         until(peer.answers, "the daemon answers", WAIT_S, every=1.0)

@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 
 import pytest
-from kit.machine import Loopback
+from kit.machine import ForkingLoopback
 from kit.peer import Peer
 from kit.resizes import WITH_HOLDS, mount_point, resize_until_held, sizes_of
 from kit.snapshots import checksums, fill
@@ -70,7 +70,7 @@ def test_the_thin_pool_grows_by_the_snapshot_factor_and_snapshots_restore(peer: 
 
 
 def lasting_daemon(statement: str = "") -> Peer:
-    made = Peer(Loopback("127.18.0.2", LASTING))
+    made = Peer(ForkingLoopback("127.18.0.2", LASTING))
     if statement:
         made.altered(statement)
     eventually(made.start().answers, "the daemon answers")

@@ -10,15 +10,16 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from kit.waiting import until
 from releases import Release
 
 from bench import debian
 from bench.georep import trees
 from bench.georep.sessions import StockSession
 from bench.rig import machine
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host
-from bench.rig.pool import GLUSTERD, PROGRAMS, Pool, pools
+from bench.rig.pool import GLUSTERD, Pool, pools
+from bench.rig.waiting import until
 from bench.takeover.cluster import BRICKS, Cluster, config
 from gd2raft.gluster import glusterd_directory
 from gd2raft.gluster.glusterd_directory import GlusterdVolume

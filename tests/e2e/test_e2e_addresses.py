@@ -6,7 +6,7 @@ The machines have host names, and the daemons listen on all addresses, as they d
 import signal
 
 import pytest
-from kit.machine import Namespaced, run_well
+from kit.machine import run_well
 from kit.moves import other_address
 from kit.network import (
     brick,
@@ -20,10 +20,13 @@ from kit.network import (
     probe,
     replicated,
 )
-from kit.peer import PEER_PORT, Peer
+from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 from searches import LONG
+
+from bench.rig.daemon import PEER_PORT
+from bench.rig.machine_kinds import Namespaced
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -9,7 +9,8 @@ from kit.machine import tmpfs
 from kit.network import health_says, healthy, reaches_all, warnings_of
 from kit.peer import Peer
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

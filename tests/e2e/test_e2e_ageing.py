@@ -8,7 +8,8 @@ import pytest
 from kit import kept
 from kit.checks import make, run, settle
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -46,6 +47,8 @@ def test_a_deleted_volume_leaves_no_directory_and_its_logs_expire(make_pool: Mak
     (rotated := Path(f"{recent}.2.gz")).touch()
     for file in (rotated, stays):
         os.utime(file, (0, recent.stat().st_mtime - 29 * 86400))
+    (rundir / "rebalance/gone").mkdir(parents=True)
+    (rundir / "vols/gone/killed-with-the-daemon.pid").touch()
     peer.gd2_done("volume", "delete", "gone")
     until(lambda: "logs of former bricks" in peer.gd2_done("events").prose, "an event records it")
     assert sorted(logs.iterdir()) == [recent, stays]

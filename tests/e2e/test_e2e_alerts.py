@@ -15,9 +15,9 @@ from kit.backups import findings
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.receivers import Mailbox, mail_server, web_server
-from kit.waiting import until
 
 from bench.common.browser import PHONE, open_page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 

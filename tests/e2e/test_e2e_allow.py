@@ -3,9 +3,11 @@
 from collections.abc import Callable
 
 import pytest
-from kit.machine import Machine, run_well
+from kit.machine import run_well
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

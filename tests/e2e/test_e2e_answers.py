@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 from kit.peer import Peer
 from kit.pool import Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

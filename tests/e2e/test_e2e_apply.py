@@ -1,5 +1,6 @@
 """gd2 spec, diff, apply and --dry-run on real daemons, starting from the installation page."""
 
+import json
 import re
 import shlex
 import sys
@@ -9,7 +10,8 @@ import pytest
 from kit.disks import mount_new_disk
 from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "docs"))
 
@@ -159,3 +161,18 @@ def test_an_interrupted_move_to_another_brick_is_completed_and_keeps_the_files(
     assert "1 command" in applied(peer, text.replace("BRICK", new), "--allow-destructive")
     until(lambda: len(list(mount.path.iterdir())) == 10, "the mount shows all files")
     assert peer.machine.seen(peer.brick_directory("new") / "7").read_text() == "7"
+
+
+def test_a_plan_ends_when_its_client_disconnects(make_pool: MakePool) -> None:
+    peer = make_pool(1).start()[0]
+    volumes = {f"v{n}": {"bricks": [peer.brick(f"v{n}")], "force": True} for n in range(500)}
+    path = "/v1/pool-file/plan"
+    body = json.dumps({"file": {"volumes": volumes}}).encode()
+    headers = peer.headers("POST", path, body) | {"X-Gluster-Accept": "power-cut"}
+    connection = peer.connection()
+    connection.request("POST", path, body, headers)
+    connection.close()
+    logged = until(
+        lambda: re.search(rf"path='{path}' status=(\d+)", peer.log.read_text()), "the plan ends"
+    )
+    assert logged[1] == "504"

@@ -4,10 +4,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from kit.machine import Machine
 from kit.network import defaults, replicated
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -8,7 +8,8 @@ import pytest
 from kit.network import reaches_all
 from kit.peer import Peer
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 SMALL_PAGES = """

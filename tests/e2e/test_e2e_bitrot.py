@@ -12,8 +12,8 @@ from kit.controllers import ON_DEMAND, run_pass
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.signatures import SIGNATURE, daemons, signed_file
-from kit.waiting import pause, until
 
+from bench.rig.waiting import pause, until
 from gd2raft.brick.bitrot import BAD_FILE
 from gd2raft.features.bitrot.signing_thread import THREAD
 from gd2raft.process import procfs

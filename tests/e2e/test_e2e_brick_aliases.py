@@ -13,7 +13,8 @@ from kit.judges import Judges, verdict
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.signatures import signed_file
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -17,8 +17,8 @@ from kit.peer import Ran
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.repair import kill_machine
 from kit.stale_copies import NEW, OLD, change, files, filled
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.steps.directories_claim import MARK
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]

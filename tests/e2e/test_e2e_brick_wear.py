@@ -9,9 +9,9 @@ import pytest
 from kit import stale_copies as copies
 from kit.disks import shell
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 from searches import long_only
 
+from bench.rig.waiting import pause, until
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.gluster.restored_bricks import counter, stamp_file
 

@@ -7,7 +7,8 @@ import pytest
 from kit.network import health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

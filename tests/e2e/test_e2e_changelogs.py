@@ -9,7 +9,7 @@ import pytest
 
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, pools
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, decode, index_paths
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]

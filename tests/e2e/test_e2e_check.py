@@ -14,7 +14,7 @@ from kit.checks import LAYOUTS, listed, make, run, settle, through_fresh_mount
 from kit.damage import Vandal
 from kit.pool import Pool
 
-from bench.repair import edits
+from bench.rig.damage import edits
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

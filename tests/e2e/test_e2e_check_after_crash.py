@@ -15,8 +15,8 @@ from kit.crashes import automatic_result, crash, follow_advice, is_settled, repa
 from kit.disks import shell
 from kit.pool import MakePool
 from kit.repair import tree
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick import name_hash
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.tree import gfid_of

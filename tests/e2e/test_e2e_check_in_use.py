@@ -17,7 +17,8 @@ from kit.backups import findings
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB
 from kit.pool import Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

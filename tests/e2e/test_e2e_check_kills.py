@@ -15,9 +15,9 @@ from kit.checks import SEED, listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

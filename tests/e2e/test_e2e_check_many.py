@@ -9,10 +9,10 @@ from kit import damage
 from kit.backups import power_off
 from kit.checks import make, run, settle, through_fresh_mount
 from kit.crashes import automatic_result, crash
-from kit.waiting import until
 
 from bench.common import brick_files
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 
+from bench.rig.waiting import pause, until
 from gd2raft.brick.tree import gfid_of
 from gd2raft.features.check.bricks import _locks
 from gd2raft.features.check.scan.worker import Session

@@ -33,7 +33,7 @@ def old_pool(make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory) -> P
     (release,) = (each for each in RELEASES if str(each) == "0.9.0")
     pool = make_pool(3)
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, release), *peer.program]
     return pool.start().form()
 
 

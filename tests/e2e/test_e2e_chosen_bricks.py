@@ -9,7 +9,8 @@ import pytest
 from kit.disks import shell
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("chosen-bricks")]
 

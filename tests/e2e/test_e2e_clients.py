@@ -3,21 +3,21 @@
 import re
 import shlex
 import signal
-from pathlib import Path
 
 import pytest
-from kit.machine import Machine, run_well
+from kit.machine import run_well
 from kit.network import defaults, ip, knows, mounted, replicated
 from kit.old_releases import install_current, unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.snapshot_volumes import add_disk, take, volume
 from kit.traffic import Writer
-from kit.waiting import until
 from releases import RELEASES
 
+from bench.rig.machine_kinds import Machine
 from bench.rig.pool import GD2RAFT, pools
 from bench.rig.pool import Pool as Site
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -128,6 +128,10 @@ def a_mount_on_a_peer_needs_its_own_name_and_survives(pool: Pool) -> None:
         until(lambda: len(first.get("/v1/clients")["mounts"]) > 0, "the mount has returned")
         first.gd2_done("volume", "set", "v", "performance.io-cache", "on")
         until(lambda: "v-io-cache" in own.log.read_text(), "the mount has the new volfile")
+        moved_log = second.machine.directory / "client.log"
+        until(
+            lambda: "v-io-cache" in moved_log.read_text(), "the other mount has found its way back"
+        )
         assert "depend on its current password" in first.gd2("volume", "rekey", "v").prose
         for path in (own.path, moved):
             (path / "after").write_text("text")
@@ -222,20 +226,21 @@ def test_geo_replication_needs_no_entry_at_either_site(monkeypatch: pytest.Monke
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_an_upgraded_pool_is_closed_by_following_its_warning(
-    make_pool: MakePool, tmp_path: Path
+    make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=2))
     (first, second), (client, stranger) = pool.peers, pool.spare
     (release,) = (each for each in RELEASES if str(each) == "1.4.0")
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path, release), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, release), *peer.program]
         peer.start().ready()
     pool.form()
     replicated(pool, "v", [peer.address for peer in pool.peers])
     reach_from_second_address(client, second)
     source = f"{first.address}:/v"
-    with mounted(client, source) as remote:
-        directories = (remote / "remote", pool.mount("v").path / "local")
+    with mounted(client, source) as remote, mounted(second.machine, source) as moving:
+        # The restarts move the second peer's mount to its own daemon, which gives it no password.
+        directories = (remote / "remote", pool.mount("v").path / "local", moving / "moving")
         for directory in directories:
             directory.mkdir()
         writers = [Writer(directory, every_s=0.2) for directory in directories]

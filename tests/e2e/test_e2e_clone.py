@@ -11,8 +11,9 @@ import pytest
 from kit.devices import all_there, equip, images, mounted, records_match_disks, write
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, Pool
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -4,10 +4,12 @@ from pathlib import Path
 
 import pytest
 from kit.old_releases import install_current, unpacked
-from kit.peer import BIN, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool
-from kit.waiting import until
 from releases import RELEASES, newest
+
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -23,13 +25,13 @@ def curl(client: Peer, url: str, *options: str) -> str:
 def plain_request(client: Peer, server: Peer, path: str) -> str:
     """Send a signed request over plain HTTP, as a script on the client's machine does."""
     signed = server.headers("GET", path)["Authorization"]
-    return curl(client, f"http://{server}:{REST_PORT}{path}", "-H", f"Authorization: {signed}")
+    return curl(client, f"http://{server}:{CLIENT_PORT}{path}", "-H", f"Authorization: {signed}")
 
 
 def test_a_new_pool_is_closed_and_a_remote_gd2_needs_only_its_secret(make_pool: MakePool) -> None:
     server, client = make_pool(2, "namespaces").peers
     server.start().ready()
-    place = f"{server}:{REST_PORT}"
+    place = f"{server}:{CLIENT_PORT}"
 
     def remote(secret: Path, *words: str) -> tuple[int, str]:
         options = "--endpoints", server.address, "--secret-file", secret
@@ -65,14 +67,14 @@ def test_plain_http_scripts_and_scrapes_keep_working_through_an_upgrade(
     pool = make_pool(2, "namespaces")
     first, second = pool.peers
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), newest(RELEASES)), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, newest(RELEASES)), *peer.program]
         peer.start().ready()
     pool.form()
 
     def assert_open() -> None:
         for client, server in ((first, second), (second, first)):
             assert plain_request(client, server, "/v1/peers") == "200"
-            assert curl(client, f"http://{server}:{REST_PORT}/metrics") == "200"
+            assert curl(client, f"http://{server}:{CLIENT_PORT}/metrics") == "200"
 
     assert_open()
     for peer in pool.peers:

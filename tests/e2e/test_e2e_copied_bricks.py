@@ -12,7 +12,8 @@ from kit import damage
 from kit.checks import make, run, settle, through_fresh_mount
 from kit.damage import Brick
 from kit.pool import Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [
     pytest.mark.real,

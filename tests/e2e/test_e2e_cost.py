@@ -8,10 +8,10 @@ from collections import Counter
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from searches import LONG
 
 from bench.peers.pool import OWN_RHYTHM
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

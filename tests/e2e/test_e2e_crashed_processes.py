@@ -10,7 +10,8 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.receivers import mail_server
 from kit.repair import kill_machine
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 from kit.machine import USUAL, tmpfs
-from kit.peer import PeerResponse
 from kit.pool import Pool, mark_of
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -93,7 +94,7 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_the_client_knows_the_arbiter(
 # refusals
 
 
-def refused(pool: Pool, answer: PeerResponse, status: int, *words: str) -> None:
+def refused(pool: Pool, answer: RestResponse, status: int, *words: str) -> None:
     """Check that the create is refused with this message, and leaves no trace on any peer."""
     assert answer.status == status, f"{answer.status}: {answer.message}"
     for word in words:
@@ -143,7 +144,7 @@ def test_shapes_that_do_not_fit_are_refused(pool: Pool) -> None:
     refused(pool, pool[0].call("POST", "/v1/volumes", nested), 400, "is inside another brick")
 
 
-def place(pool: Pool, path: str | Path, **words: object) -> PeerResponse:
+def place(pool: Pool, path: str | Path, **words: object) -> RestResponse:
     """Request a volume with two valid bricks and this brick on the second peer."""
     good = [pool[0].brick("good"), pool[2].brick("good")]
     body = {

@@ -10,9 +10,9 @@ import pytest
 from kit.csi import MIB, SHARED, CallFailed, Driver
 from kit.machine import run_well
 from kit.pool import MakePool, open_pool
-from kit.waiting import pause, until
 
 from bench.peers.against import environment_of
+from bench.rig.waiting import pause, until
 
 pytestmark = pytest.mark.real
 

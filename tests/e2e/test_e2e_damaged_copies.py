@@ -13,10 +13,10 @@ from kit.checks import make, run, settle, through_fresh_mount
 from kit.damage import Brick, Vandal
 from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from releases import RELEASES
 
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -215,7 +215,7 @@ def test_damage_that_release_0_9_0_has_found_counts_after_the_upgrade(
     pool = make_pool(3)
     (release,) = (each for each in RELEASES if str(each) == "0.9.0")
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, release), *peer.program]
     vandal, _ = filled(pool.start().form(), "replica2", "old")
     a, b = vandal.sets[0]
     rot(a, "f0")

@@ -9,11 +9,11 @@ import time
 import pytest
 from kit.forms import scene
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from searches import long_only
 
 import gd2raft
 from bench.common.browser import Page, open_page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

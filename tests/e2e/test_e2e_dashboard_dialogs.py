@@ -14,9 +14,9 @@ from kit.disks import LoopDevices
 from kit.forms import page_without_script_errors
 from kit.peer import Peer
 from kit.pool import MakePool
-from kit.waiting import until
 
 from bench.common.browser import PHONE, WIDE, Page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

@@ -20,10 +20,10 @@ from kit.georep import session
 from kit.peer import Peer
 from kit.pool import MakePool, Pool, open_pool
 from kit.receivers import web_server
-from kit.waiting import until
 
 from bench.common.browser import Page
 from bench.rig.pool import GD2RAFT, pools
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
 

@@ -6,9 +6,9 @@ GD2_PICTURES=DIRECTORY saves the scenes there.
 import pytest
 from kit.forms import scene
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
 from bench.common.browser import Page, open_page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

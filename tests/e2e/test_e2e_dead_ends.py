@@ -7,7 +7,8 @@ from kit import damage
 from kit.busy import repeating
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -4,7 +4,8 @@ import pytest
 from kit import disks
 from kit.network import health_says
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

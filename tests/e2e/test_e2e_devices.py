@@ -18,7 +18,8 @@ from kit.devices import (
 )
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 

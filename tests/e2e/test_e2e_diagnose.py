@@ -15,7 +15,7 @@ from bench.common.browser import PHONE, WIDE, open_page
 from bench.diagnose import causes, site, work
 from bench.diagnose.causes import Scene
 from bench.rig.namespaces import Rig, RigError, why_not
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from bench.share import machines
 from bench.share.office import FLOATING, PASSWORD, USER, Office, office, until
 from gd2raft.features.diagnose.echo import Echo

@@ -8,8 +8,9 @@ from kit.disks import LoopDevices, Subvolumes, shell
 from kit.pool import MakePool, Pool, open_pool
 from kit.snapshots import Scenario, checksums, fill
 from kit.traps import WITH_TRAPS, Points, arm, disarm, everywhere, midway, on_disks
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from kit.devices import all_there, equip, images, write
 from kit.pool import NO_SPINNING, MakePool
-from kit.waiting import until
 
 from bench.common.browser import Page, open_page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -14,7 +14,8 @@ from kit.disks import shell
 from kit.network import firewall, health_says, mounted
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 

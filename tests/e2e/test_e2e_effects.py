@@ -16,8 +16,8 @@ from kit.heketi import Heketi, HeketiError
 from kit.peer import Peer, Ran, at_terminal
 from kit.pool import NO_SPINNING, Pool, open_pool
 from kit.snapshot_volumes import DISK
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.core.guards.harms import Kind
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]

@@ -10,9 +10,9 @@ from kit.network import health_says, healthy
 from kit.old_releases import install_current, is_converted, unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from releases import Release
 
+from bench.rig.waiting import until
 from tests.store.etcd_servers import EtcdServers, etcd_servers
 
 pytestmark = pytest.mark.real
@@ -274,7 +274,7 @@ def test_the_state_of_an_old_release_is_converted_in_etcd(
     pool, etcd = with_etcd(2, 1)
     for peer in pool.peers:
         keep_in(etcd, peer)
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), Release("1.3.0")), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, Release("1.3.0")), *peer.program]
     probe(pool.start())
     pool.made("v")
     pids = pool.online("v")

@@ -20,8 +20,8 @@ from kit.machine import tmpfs
 from kit.network import firewall, mounted
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.core.monitoring.events.gluster_events import START_S
 from gd2raft.gluster.tls_files import certificate_ends

@@ -11,7 +11,8 @@ import pytest
 from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, data_files, job_of
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(400)]
 

@@ -6,7 +6,8 @@ import pytest
 from kit.backups import findings
 from kit.disks import shell
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
 

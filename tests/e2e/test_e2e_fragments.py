@@ -11,13 +11,14 @@ from kit import stale_copies as copies
 from kit.backups import findings, power_off, set_option
 from kit.crashes import is_settled
 from kit.pool import MakePool
-from kit.waiting import until
+from kit.signatures import SIGNATURE, signed_copy
 
 from bench.integrity import disks
 from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
 from bench.rig import machine
+from bench.rig.waiting import until
 from gd2raft.brick import bitrot, heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import RANGE_BYTES
@@ -262,9 +263,7 @@ def test_a_sound_fragment_that_was_outdated_can_replace_another(
     set_option(pool[0], "v", "cluster.disperse-self-heal-daemon", "enable")
 
     if fault == "unsigned":  # The corrupted fragment is then compared once the others are aligned.
-        sound, signature = [brick / "large" for brick in bricks[:2]], "trusted.bit-rot.signature"
-        signed = until(lambda: [f for f in sound if signature in os.listxattr(f)], "one is signed")
-        os.removexattr(signed[0], signature)
+        os.removexattr(signed_copy({pool[at]: bricks[at] / "large" for at in (0, 1)}), SIGNATURE)
     pool[0].gd2("volume", "check", "v", "--deep", "--wait")
     sources = "--source", ",".join(f"{pool[at].address}:{bricks[at]}" for at in (0, 1))
     pool[0].gd2_done("-y", "volume", "repair", "v", "/large", *sources, "--wait")

@@ -9,7 +9,8 @@ from kit.machine import run_well, tmpfs
 from kit.network import health_says, healthy, mounted
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

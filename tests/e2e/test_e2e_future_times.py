@@ -7,8 +7,8 @@ import pytest
 from kit import checks
 from kit.network import health_says
 from kit.pool import Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.shared_attributes import RECORDED_TIMES
 
 pytestmark = pytest.mark.real

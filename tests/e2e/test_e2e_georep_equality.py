@@ -17,7 +17,7 @@ from bench.georep import sessions, trees
 from bench.peers.against import unpack
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, Pool, pools
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from gd2raft.features.georep import accounts
 from gd2raft.features.georep.differences import TEST_FILE
 

@@ -5,13 +5,13 @@ import xml.etree.ElementTree as ET
 from pathlib import Path
 
 import pytest
-from kit.waiting import until
 
 from bench import debian
 from bench.georep import sessions, trees
 from bench.georep.sessions import StockSession
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, GLUSTERD, Pool, pools
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 long = pytest.mark.long

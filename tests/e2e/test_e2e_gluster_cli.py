@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
 from bench.rig.glusterd_rpc import Glusterd
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -5,15 +5,17 @@ import signal
 from pathlib import Path
 
 import pytest
-from kit.machine import Machine, run_well
+from kit.machine import run_well
 from kit.network import brick, defaults, health_says, ip, knows, probe, reaches_all, replicated
 from kit.network import mounted as mounted_as
-from kit.peer import BIN, Peer, PeerResponse
+from kit.peer import BIN, Peer
 from kit.pool import MakePool
 from kit.traffic import Writer
-from kit.waiting import until
 
 from bench import debian
+from bench.rig.machine_kinds import Machine
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 
 # on a new machine the first of them waits for debootstrap
 pytestmark = [pytest.mark.real, pytest.mark.timeout(1500)]
@@ -26,11 +28,11 @@ def op_versions(peer: Peer) -> tuple[int, int]:
     return int(found["cluster.op-version"]), int(found["cluster.max-op-version"])
 
 
-def switch_on(peer: Peer, option: str) -> PeerResponse:
+def switch_on(peer: Peer, option: str) -> RestResponse:
     return peer.call("POST", "/v1/volumes/v/options", {"options": {option: "on"}})
 
 
-def raise_to_11(peer: Peer) -> PeerResponse:
+def raise_to_11(peer: Peer) -> RestResponse:
     return peer.call("POST", "/v1/cluster/options", {"options": {"cluster.op-version": "110000"}})
 
 

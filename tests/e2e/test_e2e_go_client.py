@@ -13,9 +13,10 @@ from typing import Any
 
 import pytest
 from docs_console import ROOT
-from kit.peer import REST_PORT
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 GENERATOR = os.environ.get("GD2_OPENAPI_GENERATOR", "")
 pytestmark = [
@@ -73,7 +74,7 @@ def test_the_client_takes_a_volume_through_its_life_and_reads_every_route(
     reads = reads_of(document, {"volume": "data", "peer": peer.id, "user": "ann"})
     (tmp_path / "reads.json").write_text(json.dumps(reads))
 
-    server = f"https://{peer.address}:{REST_PORT}"
+    server = f"https://{peer.address}:{CLIENT_PORT}"
     files = (tmp_path / "reads.json", peer.state / "tls/services/ca.pem")
     done = peer.machine.run(
         [built(tmp_path, document), server, token, peer.brick("made"), *files], 300

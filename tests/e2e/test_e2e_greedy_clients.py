@@ -8,12 +8,12 @@ import resource
 import socket
 
 import pytest
-from kit.machine import Namespaced
 from kit.network import defaults, health_says, mounted
-from kit.peer import REST_PORT
 from kit.pool import MakePool
-from kit.waiting import until
 
+from bench.rig.machine_kinds import Namespaced
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 from gd2raft.core import events
 from gd2raft.core.monitoring.events.gluster_events import PORT
 from gd2raft.sunrpc.backend import Limits
@@ -48,7 +48,9 @@ def test_one_machine_cannot_take_all_connections_or_erase_the_events(make_pool: 
         with greedy.network():
             reports = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
             for _ in range(CONNECTIONS):
-                sock = stack.enter_context(socket.create_connection((peer.address, REST_PORT), 30))
+                sock = stack.enter_context(
+                    socket.create_connection((peer.address, CLIENT_PORT), 30)
+                )
                 served += is_served(sock)
         assert served == Limits().connections_max
 

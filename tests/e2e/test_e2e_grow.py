@@ -9,12 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from kit.peer import PeerResponse
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import FILES, GLUSTERFS_MOVES, JOB_S, data_files, job_of, over
 from kit.traffic import writing
-from kit.waiting import pause, until
 
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import pause, until
 from gd2raft.steps.directories_claim import LAYOUT, MARK
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -41,7 +41,7 @@ def left_the_volume(pool: Pool, volume: str, brick: str) -> None:
     """
     path, bricks = f"/v1/volumes/{volume}/remove-brick", {"bricks": [brick]}
 
-    def commit() -> PeerResponse:
+    def commit() -> RestResponse:
         return pool[1].call("POST", f"{path}/commit", bricks)
 
     try:

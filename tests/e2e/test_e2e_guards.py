@@ -9,7 +9,8 @@ from kit.devices import equip
 from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.snapshot_volumes import DISK, fill, pool, read, volume
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 __all__ = ["pool"]  # pytest finds these by name.
 

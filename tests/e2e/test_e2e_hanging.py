@@ -6,8 +6,10 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
-from kit.peer import BIN, REST_PORT, Peer, Ran
+from kit.peer import BIN, Peer, Ran
 from kit.pool import MakePool
+
+from bench.rig.rest import CLIENT_PORT
 
 pytestmark = pytest.mark.real
 
@@ -24,7 +26,7 @@ def stopped(peer: Peer) -> Iterator[None]:
 
 def asked(peers: list[Peer], *words: object) -> Ran:
     """Run gd2 with a timeout of an hour, so that only its liveness check can end a wait."""
-    endpoints = ",".join(f"http://{peer.address}:{REST_PORT}" for peer in peers)
+    endpoints = ",".join(f"http://{peer.address}:{CLIENT_PORT}" for peer in peers)
     options = ["--endpoints", endpoints, "--secret-file", str(peers[-1].state / "auth"), "-y"]
     options += ["--timeout", "3600"]
     done = peers[-1].machine.run([str(BIN / "gd2"), *options, *map(str, words)], 180.0)

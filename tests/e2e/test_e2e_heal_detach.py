@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(200)]
 

@@ -6,8 +6,8 @@ import uuid
 import pytest
 from kit import stale_copies
 from kit.pool import MakePool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY, handle_of
 
 pytestmark = pytest.mark.real

@@ -14,8 +14,8 @@ from kit.backups import back_up, findings, restore, set_option
 from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.core.findings import catalog
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.daemon.registry import registry

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 from kit.heketi import Heketi, HeketiError
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 

@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.peer import REST_PORT
 from kit.pool import MakePool, Pool
+
+from bench.rig.rest import CLIENT_PORT
 
 CLI = os.environ.get("GD2_HEKETI_CLI") or shutil.which("heketi-cli")
 pytestmark = [
@@ -47,7 +48,7 @@ class Cli:
     ) -> subprocess.CompletedProcess[str]:
         self._turn += 1
         asked = self.pool[peer if peer >= 0 else self._turn % len(self.pool.peers)]
-        server = server or f"http://{asked.address}:{REST_PORT}"
+        server = server or f"http://{asked.address}:{CLIENT_PORT}"
         return asked.machine.run(
             [str(CLI), "--server", server, "--user", user, "--secret", key or self.key, *words],
             OPERATION_S,
@@ -341,7 +342,7 @@ def users(cli: Cli, pool: Pool) -> None:
     assert "signature is invalid" in cli.refused("cluster", "list", key="wrong")
     assert cli.refused("cluster", "list", user="nobody") == "Unknown user"
     assert "refused" in cli.refused("cluster", "list", server=f"http://{pool[0].address}:1")
-    assert cli("cluster", "list", server=f"http://{pool[0].address}:{REST_PORT}/") == cli(
+    assert cli("cluster", "list", server=f"http://{pool[0].address}:{CLIENT_PORT}/") == cli(
         "cluster", "list"
     )
 

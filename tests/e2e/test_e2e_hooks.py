@@ -7,9 +7,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit.peer import BIN, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool, Pool, open_pool
-from kit.waiting import pause, until
+
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -276,7 +278,7 @@ def gd2(peer: Peer) -> list[str]:
     return [
         str(BIN / "gd2"),
         "--endpoints",
-        f"http://{peer.address}:{REST_PORT}",
+        f"http://{peer.address}:{CLIENT_PORT}",
         "--secret-file",
         str(peer.state / "auth"),
         "-y",

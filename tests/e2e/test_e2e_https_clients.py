@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 from kit.network import health_says
-from kit.peer import BIN, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool
-from kit.waiting import until
 
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 from gd2cli.transport.token import bearer
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.core.security.secret_rotation import CHAIN_MAX
@@ -42,7 +43,7 @@ def ca_of(peer: Peer) -> Path:
 def shown(peer: Peer, name: str | None = None) -> bytes:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with context.wrap_socket(peer.machine.connect(REST_PORT), server_hostname=name) as stream:
+    with context.wrap_socket(peer.machine.connect(CLIENT_PORT), server_hostname=name) as stream:
         return stream.getpeercert(binary_form=True) or b""
 
 
@@ -56,7 +57,7 @@ def site_certificate(peer: Peer) -> tuple[Path, Path, Path]:
 
 
 def assert_trusted(peer: Peer, ca: Path) -> None:
-    url = f"https://{peer.address}:{REST_PORT}"
+    url = f"https://{peer.address}:{CLIENT_PORT}"
     # promtool gets an answer, which is not a query result, only if it accepts the certificate.
     go = subprocess.run(
         ["promtool", "query", "instant", url, "up"],
@@ -66,7 +67,7 @@ def assert_trusted(peer: Peer, ca: Path) -> None:
         timeout=120,
     )
     assert "client error: 401" in go.stderr, go.stderr
-    gnutls = run("gnutls-cli", f"--x509cafile={ca}", "-p", REST_PORT, peer.address)
+    gnutls = run("gnutls-cli", f"--x509cafile={ca}", "-p", CLIENT_PORT, peer.address)
     assert "The certificate is trusted" in gnutls.stdout, gnutls.stdout[-1500:] + gnutls.stderr
 
 
@@ -123,7 +124,7 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
     with contextlib.ExitStack() as stack:  # Handshakes that never finish do not pile up.
         stalled = []
         for _ in range(UNDECIDED_MAX + 2):
-            stalled.append(stack.enter_context(peer.machine.connect(REST_PORT, DECIDE_S / 2)))
+            stalled.append(stack.enter_context(peer.machine.connect(CLIENT_PORT, DECIDE_S / 2)))
             stalled[-1].sendall(b"\x16\x03\x01\x10\x00")
         with contextlib.suppress(ConnectionError):
             assert stalled[0].recv(1) == b""
@@ -134,7 +135,7 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
 def nginx(peer: Peer) -> Iterator[None]:
     """Run the documented configuration, and other servers that keep nginx's defaults."""
     certificate, key, _ = site_certificate(peer)
-    directory, upstream = peer.directory, f"{peer.address}:{REST_PORT}"
+    directory, upstream = peer.directory, f"{peer.address}:{CLIENT_PORT}"
     documented = CONFIGURATION.read_text()
     for example, actual in {
         "listen 443": f"listen {peer.address}:{DOCUMENTED}",

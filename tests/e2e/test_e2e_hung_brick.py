@@ -10,8 +10,8 @@ from kit.backups import findings
 from kit.disks import shell
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.features.maintenance.hung_bricks import OPTION
 
 pytestmark = pytest.mark.real

@@ -13,7 +13,8 @@ import pytest
 from kit.disks import shell
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = pytest.mark.real
 QUICK = """

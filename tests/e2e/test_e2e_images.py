@@ -12,8 +12,8 @@ import pytest
 from kit.machine import tmpfs
 from kit.network import health_says, healthy
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import pause, until
 
+from bench.rig.waiting import pause, until
 from gd2raft.features.open_files.evidence import CLOSED_S, SETTLE_S
 
 pytestmark = pytest.mark.real

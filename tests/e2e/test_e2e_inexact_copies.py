@@ -5,7 +5,8 @@ from kit import stale_copies as copies
 from kit.crashes import is_settled
 from kit.pool import MakePool
 from kit.repair import tree
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

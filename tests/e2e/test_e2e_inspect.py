@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -7,7 +7,8 @@ import pytest
 from kit import stale_copies as copies
 from kit.backups import findings, power_off, set_option
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 ONLY_STORED = "import gd2raft.core.monitoring.volumes.heal_questions as q; q.NOTICED_S = 0.0"

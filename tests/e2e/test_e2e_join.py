@@ -12,10 +12,11 @@ import pytest
 from kit.backups import back_up
 from kit.machine import run_well
 from kit.network import defaults, knows
-from kit.peer import BIN, PEER_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
+from bench.rig.daemon import PEER_PORT
+from bench.rig.waiting import until
 from gd2raft.certificates.peer_tls import open_tls
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers import identity
@@ -66,6 +67,12 @@ def test_a_token_admits_exactly_one_machine(make_pool: MakePool) -> None:
         lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"],
         "the peer is seen as offline",
     )
+    brick = third.brick_directory("v")
+    unmounted = brick.rename(brick.with_name("unmounted"))
+    refused = third.gd2(*invited(first, "replace", lost))
+    assert refused.code and "add force to a new `gd2 peer invite`" in refused.err
+    unmounted.rename(brick)
+    until(lambda: [peer["id"] for peer in third.peers()] == [third.id], "it has left the pool")
     third.gd2_done(*invited(first, "replace", lost))
     assert first.volumes()["v"]["subvols"][0]["bricks"][0]["peer-id"] == third.id != lost
 

@@ -12,9 +12,9 @@ from kit.checks import make, run, settle
 from kit.damage import MIB, SHARD_BYTES, Brick, Vandal
 from kit.kept import described, items, restore
 from kit.pool import Pool
-from kit.waiting import until
 
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

@@ -12,10 +12,10 @@ from kit.damage import MIB
 from kit.machine import tmpfs
 from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool
-from kit.waiting import until
 from releases import RELEASES
 
 from bench.common.browser import PHONE, WIDE, open_page
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -69,7 +69,7 @@ def test_what_release_0_9_0_kept_is_listed_restored_and_purged(
     make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     release = next(each for each in RELEASES if str(each) == "0.9.0")
-    pool, old = make_pool(3), unpacked(tmp_path_factory.getbasetemp(), release)
+    pool, old = make_pool(3), unpacked(tmp_path_factory, release)
     new = pool[0].program
     for peer in pool.peers:
         peer.program = [*old, *new]

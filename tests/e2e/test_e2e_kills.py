@@ -10,10 +10,12 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import pytest
-from kit.peer import Peer, PeerResponse
+from kit.peer import Peer
 from kit.pool import Pool, mark_of
-from kit.waiting import pause, until
 from searches import LONG, draws
+
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 
@@ -49,7 +51,7 @@ class Asked(threading.Thread):
     def __init__(self, peer: Peer, method: str, path: str, body: object = None) -> None:
         super().__init__(daemon=True)
         self._arguments = (peer, method, path, body)
-        self.answer: PeerResponse | None = None
+        self.answer: RestResponse | None = None
         self.start()
 
     def run(self) -> None:
@@ -59,7 +61,7 @@ class Asked(threading.Thread):
         except OSError, http.client.HTTPException, ValueError:
             self.answer = None
 
-    def ended(self) -> PeerResponse | None:
+    def ended(self) -> RestResponse | None:
         self.join(90)
         assert not self.is_alive(), "a request hangs"
         return self.answer
@@ -248,7 +250,7 @@ def test_a_restarted_daemon_reports_what_was_decided_while_it_was_down(pool: Poo
     pool.whole()
 
 
-def answered(peer: Peer, path: str) -> PeerResponse | None:
+def answered(peer: Peer, path: str) -> RestResponse | None:
     try:
         return peer.call("GET", path)
     except OSError, http.client.HTTPException:

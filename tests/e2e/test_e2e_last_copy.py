@@ -9,7 +9,8 @@ from kit.network import reaches_all
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.repair import kill_machine
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -7,14 +7,16 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from kit.machine import Machine, run_well
+from kit.machine import run_well
 from kit.network import health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.volume_tls import LOOKED_FOR, certify, client_machine
-from kit.waiting import until
+
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -180,6 +182,7 @@ def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
         return set(peer.machine.gluster_processes())
 
     healing = {"0 glustershd", "1 glustershd"}
+    until(lambda: connections() == healing, "the unmounted clients have exited")
     peer.must("POST", "/v1/volumes/plain/options", {"options": {"auth.allow": allowed}})
     until(lambda: connections() == healing, "only self-heal is connected")
     before = processes()

@@ -7,7 +7,8 @@ import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool, mark_of
 from kit.volfile import volfile
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -12,10 +12,10 @@ from kit.machine import run_well
 from kit.network import defaults, dns, firewall, health_says, healthy, ip, probe
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 
 from bench.chaos.lasting import GIVES_UP
 from bench.chaos.network import Network, both_ways
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -5,8 +5,8 @@ import signal
 import pytest
 from kit.network import defaults, mounted, replicated
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.gluster.mount_readiness import WAIT_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]

@@ -12,12 +12,12 @@ from kit.local_user import PLANT, Shell, gains, mounts
 from kit.network import defaults, health_says
 from kit.old_releases import unpacked
 from kit.pool import MakePool
-from kit.waiting import until
 from releases import RELEASES
 
 from bench.georep.sessions import catch_up, with_token
 from bench.rig import machine
 from bench.rig.pool import GD2RAFT, Pool, pools
+from bench.rig.waiting import until
 from gd2raft.config import Config
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -113,7 +113,7 @@ def test_the_upgrade_restricts_mounts_in_place_and_health_names_the_remaining_st
     peer = pool[0]
     peer.configure(glusterdsocket=Config().glusterdsocket)
     new_program = peer.program
-    peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *new_program]
+    peer.program = [*unpacked(tmp_path_factory, release), *new_program]
     pool.start().form()
     disk = disks.mount_new_disk(peer, "mkfs.xfs")
     peer.gd2_done("device", "add", peer.address, disk, "provisioner", "loop", "size", "4GB")

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import until
 from searches import LONG
 
 import gd2raft
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

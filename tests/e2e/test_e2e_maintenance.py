@@ -8,7 +8,8 @@ import pytest
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import writing
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -13,8 +13,8 @@ import pytest
 from kit.pool import NO_SPINNING, MakePool
 from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.volfile import volfile
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.name_hash import hash_of
 from gd2raft.migration import layouts

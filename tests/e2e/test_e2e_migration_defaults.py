@@ -3,13 +3,15 @@
 import os
 import random
 import subprocess
+import time
+from pathlib import Path
 
 import pytest
 from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, job_of, over
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.name_hash import plain_hash
 from gd2raft.migration import layouts
 from gd2raft.migration.layouts import HASHES, NONE
@@ -249,3 +251,30 @@ def test_growing_a_full_volume_says_what_still_fails_and_the_advice_helps(pool, 
     until(can_create_directories, "the brick accepts changes again")
     root = pool.mount("v").path
     assert {name: (root / name).read_bytes() for name in files} == files
+
+
+def test_names_without_a_gfid_stop_no_job_and_are_repaired_without_redundancy(pool):
+    def put_on_brick(*names: str) -> dict[Path, bytes]:
+        for name in names:
+            (file := brick_path(pool, "a") / name).parent.mkdir(exist_ok=True)
+            file.write_bytes(b"put there")
+        until(lambda: time.time() > file.stat().st_ctime + 2, "the brick no longer hides them")
+        return dict.fromkeys(map(Path, names), b"put there")
+
+    def rebalance() -> None:
+        pool[0].gd2_done("volume", "rebalance", "v", "start")
+        assert over(pool[0], "v")["careful"]
+
+    start(pool, "v", ["a", "b"])
+    pool.mount("v").detach()
+    grow(pool, ["c"])
+    wanted = put_on_brick(*(f"file{number}" for number in range(6)))
+    rebalance()
+    wanted |= put_on_brick("directory/file")
+    rebalance()
+
+    pool[0].gd2_done("-y", "volume", "repair", "v", "--wait")
+    mount = pool.mount("v")
+    assert "v-brick-client-0" in mount.xlators(), "clients have the replicate xlator"
+    assert all("trusted.gfid" in os.listxattr(brick_path(pool, "a") / name) for name in wanted)
+    assert contents(mount.path) == wanted

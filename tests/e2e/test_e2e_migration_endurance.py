@@ -11,8 +11,9 @@ from kit.old_releases import unpacked, upgrade_all
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.snapshot_volumes import DISK, checksums, fill, pool, read, take, volume
-from kit.waiting import until
 from releases import Release
+
+from bench.rig.waiting import until
 
 __all__ = ["pool"]  # pytest finds these by name.
 
@@ -66,7 +67,7 @@ def test_a_shrink_keeps_its_mover_through_an_upgrade(
     pool = make_pool(3)
     new_program = pool[0].program
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), Release("1.2.0")), *new_program]
+        peer.program = [*unpacked(tmp_path_factory, Release("1.2.0")), *new_program]
         peer.start().ready()
     pool.form()
     sets = [[peer.brick(name) for peer in pool.peers] for name in ("stays", "second", "first")]

@@ -11,8 +11,8 @@ import pytest
 from kit.disks import shell
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, job_of, over, rebalance_errors
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.marks import EC_VERSION
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]

@@ -9,10 +9,10 @@ from kit import stale_copies as copies
 from kit.backups import findings, power_off
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
 from bench.advice.cells import PASSED, Cell, judge
 from bench.advice.faults import NONE
+from bench.rig.waiting import until
 from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
 from gd2raft.gluster.restored_bricks import stamp_file

@@ -11,11 +11,14 @@ from pathlib import Path
 import pytest
 from kit.backups import copy_state
 from kit.moves import known_at, move, other_address, place_of, settle_at
-from kit.peer import PEER_PORT, REST_PORT, Peer
+from kit.peer import Peer
 from kit.pool import MakePool, Pool, open_pool
 from kit.traffic import writing
-from kit.waiting import pause, until
 from searches import LONG
+
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import pause, until
 
 pytestmark = pytest.mark.real
 
@@ -278,7 +281,7 @@ def test_force_sets_the_future_address_of_a_peer_that_is_down(pool: Pool) -> Non
     new = unused_address(mover)
     result = asked.gd2_done("peer", "edit", old, "address", new, "zone", "rack7", "force").out
     assert new in result and mover_id in result and "rack7" in result
-    assert place_of(mover_id, asked)[:3] == (f"{new}:{PEER_PORT}", f"{new}:{REST_PORT}", new)
+    assert place_of(mover_id, asked)[:3] == (f"{new}:{PEER_PORT}", f"{new}:{CLIENT_PORT}", new)
     settle_at(mover, new)
     mover.start().ready()
     known_at(mover, pool.peers)
@@ -353,7 +356,7 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
     """A daemon that listens on every address notices the change. Its bricks keep running."""
     pool = make_pool(3, "namespaces")
     for peer in pool.peers:
-        peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
+        peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{CLIENT_PORT}")
     pool.start().form()
     # (42 s is the time that writes would wait)
     pool.made("v", replica=3, options={"network.ping-timeout": "4"})

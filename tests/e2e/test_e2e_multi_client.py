@@ -12,12 +12,12 @@ from typing import NamedTuple
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import until
 
 from bench.common.browser import open_page
 from bench.integrity.volume_types import TYPES
 from bench.rig.namespaces import RigError
 from bench.rig.pool import GD2RAFT, Pool, pools
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -7,8 +7,9 @@ from kit.pool import Pool
 from kit.snapshot_volumes import fill, pool, read, take, volume
 from kit.traffic import Writer
 from kit.volume_tls import talks_tls
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 __all__ = ["pool"]
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]

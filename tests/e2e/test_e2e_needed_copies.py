@@ -12,7 +12,8 @@ from kit.backups import findings
 from kit.devices import all_there, devices, disk_of, equip, images, mounted, write
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 HEAL_S = 90.0

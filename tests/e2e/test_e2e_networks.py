@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from kit.heketi import Heketi, HeketiError
-from kit.machine import Namespaced, run_well
+from kit.machine import run_well
 from kit.network import (
     brick,
     defaults,
@@ -27,10 +27,13 @@ from kit.network import (
     replicated,
     warnings_of,
 )
-from kit.peer import BIN, PEER_PORT, REST_PORT
+from kit.peer import BIN
 from kit.pool import MakePool
-from kit.waiting import pause, until
 
+from bench.rig.daemon import PEER_PORT
+from bench.rig.machine_kinds import Namespaced
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import pause, until
 from gd2raft.sunrpc.backend import Limits
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -40,7 +43,7 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
     make_pool: MakePool,
 ) -> None:
     pool = defaults(make_pool(3, "namespaces", spare=1), peeraddress=f"0.0.0.0:{PEER_PORT}")
-    pool[0].configure(peeraddress=f"[::]:{PEER_PORT}", clientaddress=f"0.0.0.0:{REST_PORT}")
+    pool[0].configure(peeraddress=f"[::]:{PEER_PORT}", clientaddress=f"0.0.0.0:{CLIENT_PORT}")
     client = pool.spare[0]
     for number, peer in enumerate(pool.peers, 1):
         assert isinstance(peer.machine, Namespaced)

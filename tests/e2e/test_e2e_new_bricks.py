@@ -16,9 +16,9 @@ from kit.new_bricks import (
 )
 from kit.pool import MakePool, Pool
 from kit.traffic import writing
-from kit.waiting import until
 from shapes_kit import shaped
 
+from bench.rig.waiting import until
 from gd2raft.brick.marks import EC_VERSION
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.healing import new_replicas

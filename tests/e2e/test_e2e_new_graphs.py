@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import Writer, writing
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = pytest.mark.real
 

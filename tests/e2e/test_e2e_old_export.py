@@ -8,8 +8,8 @@ from kit import stale_copies as copies
 from kit.backups import findings, power_off
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.recovery import done, offline, recover
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.gluster.restored_bricks import brick_list_file
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]

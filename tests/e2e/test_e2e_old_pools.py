@@ -15,9 +15,9 @@ from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.recovery import offline
 from kit.traffic import Writer
-from kit.waiting import pause, until
 from releases import Release
 
+from bench.rig.waiting import pause, until
 from gd2raft.core.pool.server_quorum import GRACE_S
 from gd2raft.peers.old_pool import DIAL_S, LEADER_FIRST_S
 
@@ -41,7 +41,7 @@ OldPool._runs_older_release = runs_older_release
 
 @pytest.fixture
 def program_of(tmp_path_factory: pytest.TempPathFactory) -> ProgramOf:
-    return lambda name: unpacked(tmp_path_factory.getbasetemp(), Release(name))
+    return lambda name: unpacked(tmp_path_factory, Release(name))
 
 
 def formed(pool: Pool, program: Program) -> Pool:

@@ -14,12 +14,14 @@ from typing import Any
 import pytest
 from kit.judges import Counter, Judges, verdict
 from kit.moves import known_at, other_address
-from kit.peer import PEER_PORT, REST_PORT, Peer, at_terminal
+from kit.peer import Peer, at_terminal
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.traffic import writing
-from kit.waiting import pause, until
 
 from bench.common.browser import open_page
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import pause, until
 from gd2raft.core.volumes.open_files import FILES_MAX
 from gd2raft.features.open_files.evidence import CLOSED_S, SETTLE_S
 
@@ -350,7 +352,7 @@ def test_a_peer_that_reports_a_new_address_is_reached_again_and_health_names_the
 ) -> None:
     pool = make_pool(3, "namespaces")
     for peer in pool.peers:
-        peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
+        peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{CLIENT_PORT}")
     options = {"network.ping-timeout": "4", "user.protect-open-files": "on", **NO_SPINNING}
     pool.start().form().made("v", replica=3, options=options)
     pool.online("v")

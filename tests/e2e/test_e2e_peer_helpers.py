@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from kit.georep import glusterfind_changes
 from kit.local_user import META_GFID
-from kit.waiting import until
 
 from bench.rig.pool import GD2RAFT, Done, Pool, pools
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

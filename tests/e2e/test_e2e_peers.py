@@ -3,7 +3,8 @@
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -13,9 +13,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from kit.peer import BIN, REST_PORT
+from kit.peer import BIN
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 ROOT = Path(__file__).parents[2]
 DEPLOY = ROOT / "docs/deploy"
@@ -38,7 +40,7 @@ def copy_playbooks(pool: Pool, directory: Path) -> None:
         (directory / "roles/gd2raft/tasks" / name).write_text(RECORD)
     hosts = {}
     for name, peer in zip(ZONES, pool.peers, strict=True):
-        endpoint = f"http://{peer.address}:{REST_PORT}"
+        endpoint = f"http://{peer.address}:{CLIENT_PORT}"
         gd2 = [BIN / "gd2", "--endpoints", endpoint, "--secret-file", peer.state / "auth"]
         (directory / name).write_text(f'#!/bin/sh\nexec {shlex.join(map(str, gd2))} "$@"\n')
         (directory / name).chmod(0o755)

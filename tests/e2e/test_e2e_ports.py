@@ -14,10 +14,13 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import Pool, open_pool
-from kit.waiting import until
 from searches import draws
+
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -109,7 +112,7 @@ def test_garbage_on_both_ports_does_no_harm(alone: Pool) -> None:
     dice = draws()
     pids, had_fds, had_kb = alone.online("v"), fds(peer), memory_kb(peer)
     for _ in range(VISITS):
-        visit(peer, dice.choice([REST_PORT, PEER_PORT]), garbage(dice), dice)
+        visit(peer, dice.choice([CLIENT_PORT, PEER_PORT]), garbage(dice), dice)
     assert peer.answers()
     peer.must("POST", "/v1/volumes/v/options", {"options": {"user.after": "garbage"}})
     assert alone.online("v") == pids
@@ -121,7 +124,7 @@ def test_garbage_on_both_ports_does_no_harm(alone: Pool) -> None:
 def test_idle_connections_do_not_block_other_clients(alone: Pool) -> None:
     peer = alone[0]
     with contextlib.ExitStack() as stack:
-        for port in (REST_PORT, PEER_PORT):
+        for port in (CLIENT_PORT, PEER_PORT):
             for _ in range(60):
                 stack.enter_context(peer.machine.connect(port))
         assert peer.answers()
@@ -184,7 +187,7 @@ def test_requests_without_the_secret_are_refused(alone: Pool, tmp_path: Path) ->
         [
             str(BIN / "gd2"),
             "--endpoints",
-            f"http://{peer.address}:{REST_PORT}",
+            f"http://{peer.address}:{CLIENT_PORT}",
             "--secret-file",
             str(wrong),
             "volume",

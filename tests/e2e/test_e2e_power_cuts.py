@@ -11,7 +11,8 @@ from kit.crashes import is_settled
 from kit.disks import shell
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(400)]
 

@@ -14,16 +14,18 @@ from pathlib import Path
 import pytest
 from kit.damage import gfid_of
 from kit.pool import MakePool
-from kit.quota_counts import MIB, Counted, add_to_total
-from kit.waiting import until
+from kit.quota_counts import MIB, SIZE, Counted, add_to_total
 
+from bench.rig.waiting import until
 from gd2raft.brick.tree import directory_link
 from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.features.check.scan.usage_counts import Counts, Miscount
 
 pytestmark = pytest.mark.real
 
 LAYOUTS = ["replica3", "sharded-arbiter", "disperse21", "distribute"]
+IN_ROOT = f"trusted.glusterfs.quota.{ROOT_GFID}.contri.1"
 
 
 def counted(make_pool: MakePool, layout: str, *, enable: bool = True) -> Counted:
@@ -67,6 +69,14 @@ def test_only_wrong_counts_are_found_and_a_recount_corrects_them(
     # The brick may leave a renamed directory uncounted until it is looked up.
     volume.remount()
     (volume / "moved").stat()
+
+    def is_counted() -> bool:
+        """The brick counts it after the lookup has returned, and the root's total changes last."""
+        for moved in (brick / "moved" for brick in volume.bricks):
+            assert os.getxattr(moved, IN_ROOT) == os.getxattr(moved, SIZE)
+        return not volume.miscounts()
+
+    until(is_counted, "the renamed directory is counted")
     for brick in volume.bricks:
         add_to_total(brick / "a/b", 15 * MIB, 3)
     found = volume.miscounts()

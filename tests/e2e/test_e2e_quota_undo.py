@@ -4,7 +4,8 @@ import os
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -1,7 +1,7 @@
 """Firewalls, NAT and bad DNS: what can work does, and the command or `health` explains the rest."""
 
 import pytest
-from kit.machine import Machine, run_well
+from kit.machine import run_well
 from kit.network import (
     defaults,
     dns,
@@ -16,7 +16,9 @@ from kit.network import (
     replicated,
 )
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

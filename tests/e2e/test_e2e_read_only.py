@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

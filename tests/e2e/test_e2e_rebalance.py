@@ -16,7 +16,8 @@ from kit.rebalance import (
     rebalance_pids,
 )
 from kit.traffic import DIRECTORIES, Writer, reading, staying_in
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -15,9 +15,9 @@ from kit.peer import Peer
 from kit.pool import Pool
 from kit.repair import tree
 from kit.volfile import volfile
-from kit.waiting import until
 
 from bench.common.browser import open_page
+from bench.rig.waiting import until
 from gd2raft.core.volumes.brick_layout import STAMP
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]

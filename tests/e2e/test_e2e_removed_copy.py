@@ -4,7 +4,8 @@ import pytest
 from kit.backups import findings, power_off
 from kit.network import reaches_all
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -9,7 +9,8 @@ import signal
 import pytest
 from kit.pool import MakePool, Mount, Pool
 from kit.repair import HEAL_S, fill, healed, kill_machine, tree
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -10,13 +10,16 @@ from kit import damage
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB, Brick, Vandal
 from kit.pool import Pool
-from kit.waiting import until
 
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import pause, until
 from gd2raft.brick.marks import EC_VERSION
 from gd2raft.core.volumes.brick_layout import INDEX
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+REST_S = 3.0
+"""Self-heal sleeps for one second after a pass, and then begins the next one that is requested."""
 
 
 @pytest.fixture(autouse=True)
@@ -35,7 +38,7 @@ def leave_dirty(brick: Brick, place: str) -> None:
 def wait_for_the_first_passes(pool: Pool) -> None:
     """A pass that is requested during another one follows a second later, and would meet the damage.
 
-    No request is left once a pass has begun after the last one.
+    An earlier request's pass can begin just before ours arrives, so one new pass proves nothing.
     """
 
     def passes() -> list[list[dict[str, Any]]]:
@@ -47,9 +50,15 @@ def wait_for_the_first_passes(pool: Pool) -> None:
             for now, earlier in zip(passes(), before, strict=True)
         )
 
+    def has_rested() -> bool:
+        earlier = passes()
+        pause(REST_S)
+        return passes() == earlier and has_passed_again()
+
     before = passes()
     pool[0].gd2_done("volume", "heal", "v")
-    until(has_passed_again, "self-heal has made the requested pass")
+    until(has_passed_again, "self-heal has made another pass")
+    until(has_rested, "no request for a pass is left")
 
 
 def outvoted_dirty_file(pool: Pool, layout: str) -> tuple[bytes, list[Path]]:

@@ -16,9 +16,9 @@ from kit import damage
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB, Brick, Vandal
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
-from bench.repair import edits
+from bench.rig.damage import edits
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

@@ -7,7 +7,8 @@ import pytest
 from kit import stale_copies as copies
 from kit.pool import NO_SPINNING, MakePool
 from kit.repair import kill_machine
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 VOLUMES = ("started", "stopped")

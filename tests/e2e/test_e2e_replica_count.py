@@ -7,7 +7,8 @@ import pytest
 from kit.pool import NO_SPINNING, MakePool, mark_of
 from kit.rebalance import JOB_S, REPLICATED_FILES, data_files, over
 from kit.traffic import writing
-from kit.waiting import NOT_YET, until
+
+from bench.rig.waiting import NOT_YET, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

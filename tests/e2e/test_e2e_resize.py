@@ -15,7 +15,8 @@ from kit.disks import LoopDevices, mount_points, shell
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.resizes import WITH_HOLDS, mount_point, resize_until_held, sizes_of
 from kit.snapshot_volumes import checksums, fill, read, take
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -112,6 +113,23 @@ def append(path: Path) -> int:
     return 0
 
 
+def await_full_bricks(pool: Pool, mount: Mount, volume: str) -> None:
+    """Wait until every brick refuses to grow the file `probe`, and then remove that file.
+
+    Each brick measures its space on its own timer. An append that only one brick has accepted
+    fails, but self-heal can add it to the other copies later.
+    """
+    copies = [peer.machine.seen(mount_point(peer, volume)) / "brick/probe" for peer in pool.peers]
+
+    def is_refused_everywhere() -> bool:
+        before = [copy.stat().st_size for copy in copies]
+        error = append(mount.path / "probe")
+        return error == errno.ENOSPC and [copy.stat().st_size for copy in copies] == before
+
+    until(is_refused_everywhere, "all bricks are full", every=0.3)
+    (mount.path / "probe").unlink()
+
+
 @contextlib.contextmanager
 def programs(pool: Pool, mount: Mount, volume: str) -> Iterator[list[float]]:
     """Run SQLite, QEMU and an appender, and then check their files through a new mount.
@@ -160,10 +178,13 @@ def test_a_full_volume_grows_in_place_and_snapshots_from_before_and_after_restor
 ) -> None:
     create(pool, "v")
     asked, mount = pool[0], pool.mount("v")
+    assert append(mount.path / "log") == 0
     small = fill(mount.path, "small")
     take(asked, "before", "v")
+    (mount.path / "probe").touch()
     occupy_bricks(pool, "v", left=4 * MIB)
-    until(lambda: append(mount.path / "log") == errno.ENOSPC, "the volume is full", every=0.3)
+    await_full_bricks(pool, mount, "v")
+    assert append(mount.path / "log") == errno.ENOSPC
 
     assert "its size is now 2.0 GiB" in asked.gd2_done("volume", "resize", "v", "2GiB").out
     assert [append(mount.path / "log") for _ in range(20)] == [0] * 20

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 from kit.peer import Peer
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(120)]
 

@@ -6,8 +6,9 @@ import pytest
 from kit.backups import back_up, findings, option, power_off, restore, set_option
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

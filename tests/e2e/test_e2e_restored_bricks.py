@@ -12,9 +12,9 @@ from kit import stale_copies as copies
 from kit.backups import back_up, findings, power_off, restore
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from searches import long_only
 
+from bench.rig.waiting import until
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY, STAMP
 from gd2raft.gluster.restored_bricks import stamp_file
 

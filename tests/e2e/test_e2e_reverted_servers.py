@@ -14,9 +14,9 @@ from kit.busy import repeating
 from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 from searches import long_only
 
+from bench.rig.waiting import pause, until
 from gd2raft.brick import interrupted_writes
 from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY, STAMP

@@ -16,8 +16,8 @@ from kit.disks import shell
 from kit.peer import Peer
 from kit.pool import MakePool, Pool, open_pool
 from kit.traffic import writing
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2cli.transport.token import bearer
 
 pytestmark = pytest.mark.real

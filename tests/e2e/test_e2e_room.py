@@ -8,7 +8,8 @@ from kit.disks import shell
 from kit.network import health_says, healthy
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -8,9 +8,9 @@ import sys
 import time
 
 import pytest
-from kit.waiting import until
 
 from bench.rig.pool import GD2RAFT, GLUSTERD, pools
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

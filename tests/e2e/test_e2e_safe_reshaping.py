@@ -11,8 +11,8 @@ import pytest
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import JOB_S, data_files, job_of, over
 from kit.volfile import volfile
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.marks import AFR_DIRTY
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -111,6 +111,8 @@ def test_a_held_lock_and_an_interrupted_write_survive_the_graph_with_locks(pool)
         fcntl.lockf(locked, fcntl.LOCK_EX)
         locked.write(b"one ")
         peer.gd2_done("volume", "add-brick", "v", peer.brick("new"), "force")
+        until(lambda: "v-client-1" in mount.xlators(), "the mount has the new brick")
+        peer.gd2_done("volume", "rebalance", "v", "start", "--wait")
         until(lambda: "v-brick-client-1" in mount.xlators(), "the mount has the new graph")
         locked.write(b"two")
         with (pool.mount("v").path / "locked").open("ab") as other, pytest.raises(BlockingIOError):
@@ -120,6 +122,18 @@ def test_a_held_lock_and_an_interrupted_write_survive_the_graph_with_locks(pool)
     peer.gd2_done(*removal, "commit")
     root = pool.mount("v").path
     assert [(root / name).read_text() for name in ("dirty", "locked")] == ["data", "one two"]
+
+
+def test_a_grown_volume_without_redundancy_finds_a_directory_without_a_gfid(pool):
+    """A disk's lost+found has none. Below a replicate xlator with one child, its lookup hangs."""
+    peer = pool[0]
+    pool.made("v", peers=[0], options=NO_SPINNING)
+    peer.gd2_done("volume", "add-brick", "v", peer.brick("new"), "force")
+    for brick in ("v", "new"):
+        (peer.brick_directory(brick) / "lost+found").mkdir()
+    mount = pool.mount("v")
+    assert "v-brick-client-0" not in mount.xlators()
+    until((mount.path / "lost+found").is_dir, "the directory is old enough to get a gfid")
 
 
 @pytest.mark.long
@@ -148,7 +162,7 @@ def test_no_file_moves_without_redundancy_while_the_graph_with_locks_is_withheld
 
 @pytest.mark.long
 def test_a_chmod_during_a_move_is_kept_without_redundancy(pool):
-    """Each of five shrinks has a volume that has never grown, so its job brings the locks."""
+    """Each of five shrinks has a new volume, so its job brings the locks."""
     peer = pool[0]
 
     def shrink(volume: str) -> None:

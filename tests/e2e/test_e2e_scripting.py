@@ -17,7 +17,8 @@ from docs_shell import Shell
 from kit.machine import run_well
 from kit.peer import BIN
 from kit.pool import MakePool, Pool, open_pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

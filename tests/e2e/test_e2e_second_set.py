@@ -23,8 +23,9 @@ from kit.new_bricks import (
 )
 from kit.old_releases import unpacked, upgrade_all
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from releases import RELEASES
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -158,7 +159,7 @@ def test_the_commands_that_health_prints_repair_what_release_1_3_0_has_harmed(
     (release,) = (each for each in RELEASES if str(each) == "1.3.0")
     pool = make_pool(3)
     for peer in pool.peers:
-        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *peer.program]
+        peer.program = [*unpacked(tmp_path_factory, release), *peer.program]
     pool.start().form()
     make_directories(pool, "grown", "replica3")
     grow(pool, "grown", "replica3")

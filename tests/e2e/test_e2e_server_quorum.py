@@ -9,8 +9,8 @@ from kit.disks import shell
 from kit.network import firewall, health_says
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
 
+from bench.rig.waiting import pause, until
 from gd2raft.core.pool.server_quorum import GRACE_S
 from gd2raft.rpc.limits import RpcLimits
 

@@ -8,9 +8,10 @@ import pytest
 from kit.old_releases import unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
-from kit.waiting import until
 from releases import RELEASES
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -106,7 +107,7 @@ def test_an_upgrade_replaces_the_self_heal_daemons_of_each_volume(
     (release,) = (each for each in RELEASES if str(each) == "0.6.0")
     pool = make_pool(1)
     peer, current = pool[0], pool[0].program
-    peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *current]
+    peer.program = [*unpacked(tmp_path_factory, release), *current]
     pool.start().form()
     for name in "a", "b":
         replicate(peer, name)
@@ -150,10 +151,11 @@ def test_bricks_share_a_process_and_are_still_managed_one_by_one(make_pool: Make
     (pid,) = pids(pool, "a", "b")
     mount = pool.mount("b")
     writes(peer, "b", mount, "first")
+    # A statedump can crash the process once its first brick has left.
+    a_process_has_one_log_and_one_statedump(peer, pid)
     an_attached_brick_follows_its_options(peer, mount)
     the_first_volume_can_leave(pool, pid, mount)
     a_brick_stopped_by_hand_stays_down_alone(pool, pid)
-    a_process_has_one_log_and_one_statedump(peer, pid)
     a_brick_that_cannot_attach_fails_alone(pool, pid)
     peer.kill_process(pid, signal.SIGKILL)
     until(lambda: pids(pool, "a", "b") == peer.brick_pids() - {pid}, "all bricks are back")
@@ -206,6 +208,9 @@ def a_process_has_one_log_and_one_statedump(peer: Peer, pid: int) -> None:
     peer.gd2_done("volume", "log", "b", "rotate")
     assert [rotated.stem for rotated in log.parent.glob("*.log.*")] == [log.name]
     assert str(pid) in peer.gd2_done("volume", "statedump", "b").out
+    dumps = Path("/var/run/gluster")
+    for dump in until(lambda: list(dumps.glob(f"*-a-?.{pid}.dump.*")), "the dump is complete"):
+        dump.unlink()
 
 
 def a_brick_that_cannot_attach_fails_alone(pool: Pool, pid: int) -> None:

@@ -4,8 +4,8 @@ import signal
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import pause
 
+from bench.rig.waiting import pause
 from gd2raft.core.pool.liveness import LEASE_S
 
 pytestmark = pytest.mark.real

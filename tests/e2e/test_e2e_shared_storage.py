@@ -3,15 +3,15 @@
 from pathlib import Path
 
 import pytest
-from kit.machine import Machine
 from kit.network import defaults, health_says, mounted
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
 from bench.rig.machine import kill
+from bench.rig.machine_kinds import Machine
 from bench.rig.pool import GD2RAFT, GLUSTERD, pools
 from bench.rig.pool import Pool as RigPool
 from bench.rig.sides import count
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

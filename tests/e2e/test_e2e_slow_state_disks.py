@@ -9,8 +9,8 @@ from kit.disks import mount_new_disk, shell
 from kit.peer import Peer
 from kit.pool import MakePool
 from kit.volfile import volfile
-from kit.waiting import pause, until
 
+from bench.rig.waiting import pause, until
 from gd2raft.sunrpc.xdr import XdrError
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]

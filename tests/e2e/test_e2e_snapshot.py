@@ -8,11 +8,13 @@ from xml.etree import ElementTree
 
 import pytest
 from kit.machine import run_well
-from kit.peer import BIN, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import Pool
 from kit.snapshot_volumes import DISK, checksums, fill, pool, read, take, volume
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 __all__ = ["pool"]  # pytest finds these by name.
 
@@ -245,7 +247,7 @@ def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
     settings = [
         f"PATH={BIN}:{os.environ['PATH']}",
         f"SERVER={first.address}",
-        f"GD2_ENDPOINTS=http://{first.address}:{REST_PORT}",
+        f"GD2_ENDPOINTS=http://{first.address}:{CLIENT_PORT}",
         f"GD2_AUTH_SECRET={(first.state / 'auth').read_text().strip()}",
     ]
     run_well(first.machine, ["env", *settings, "sh", "-c", script, "sh", "saved", target], 120)

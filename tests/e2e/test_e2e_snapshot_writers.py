@@ -8,12 +8,13 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from kit.peer import PeerResponse
 from kit.pool import Mount, Pool
 from kit.snapshot_volumes import DISK, pool, volume
-from kit.waiting import until
 from kit.writers import RECORD_BYTES, RECORDS, WAIT_S, Writers
 from searches import long_only
+
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 
 __all__ = ["pool"]  # pytest finds these by name.
 
@@ -110,7 +111,7 @@ def test_a_dry_run_announces_the_option_that_the_first_snapshot_sets(pool: Pool)
 
 
 @contextlib.contextmanager
-def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[PeerResponse]]]:
+def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[RestResponse]]]:
     """Begin a snapshot that has stopped the writers, and that waits for a suspended client.
 
     A program that is started meanwhile waits too, because it inherits and closes the writers' files.

@@ -2,7 +2,8 @@
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

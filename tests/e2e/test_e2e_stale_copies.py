@@ -9,7 +9,8 @@ from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
 from kit.repair import kill_machine
 from kit.stale_copies import NEW, OLD, backup_of, change, files, filled, is_healed, restore
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

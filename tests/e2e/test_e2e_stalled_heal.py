@@ -9,8 +9,8 @@ from kit import damage, stale_copies
 from kit.backups import power_off
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick import marks
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.volume_paths import ROOT_GFID

@@ -11,9 +11,12 @@ from typing import Any
 import pytest
 from kit.forked import BY_DEFAULT
 from kit.machine import tmpfs
-from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -99,7 +102,7 @@ def test_an_unknown_key_gives_a_warning_that_names_it(peer: Peer) -> None:
 # addresses and directories
 
 
-@pytest.mark.parametrize("port", [REST_PORT, PEER_PORT])
+@pytest.mark.parametrize("port", [CLIENT_PORT, PEER_PORT])
 def test_a_port_in_use_is_named_and_nothing_is_started(peer: Peer, port: int) -> None:
     with peer.machine.listen(port):
         fails(peer, peer.address, str(port))
@@ -107,7 +110,7 @@ def test_a_port_in_use_is_named_and_nothing_is_started(peer: Peer, port: int) ->
 
 
 def test_an_address_of_another_machine_is_named(peer: Peer) -> None:
-    peer.configure(clientaddress=f"203.0.113.7:{REST_PORT}")
+    peer.configure(clientaddress=f"203.0.113.7:{CLIENT_PORT}")
     fails(peer, "203.0.113.7")
 
 

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 
 import pytest
 from kit.pool import NO_SPINNING, MakePool, Pool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long]
 

@@ -11,7 +11,8 @@ from kit.machine import run_well, tmpfs
 from kit.network import defaults, health_says, mounted, reaches_all, replicated
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -11,8 +11,8 @@ from kit import checks
 from kit.network import health_says, healthy
 from kit.peer import Ran
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick import format_traces, heal_index
 from gd2raft.brick.tree import gfid_of
 
@@ -161,10 +161,7 @@ def test_health_and_a_check_report_what_an_earlier_release_has_accepted(
 ) -> None:
     pool = make_pool(1)
     peer = pool[0]
-    peer.altered(
-        "from gd2raft.daemon.admission import data_fit; data_fit.RULES = ()",
-        after_imports=True,
-    )
+    peer.altered("from gd2raft.daemon.admission import data_fit; data_fit.RULES = ()")
     pool.start()
     options = {"features.shard": "on", **SMALL_SHARDS}
     bricks = filled(pool, peers=[0] * 3, disperse=3, disperse_redundancy=1, options=options)

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 from kit import stale_copies as copies
-from kit.machine import Machine
 from kit.network import health_says, healthy
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
-from kit.waiting import until
 
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 from gd2raft.brick import marks
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]

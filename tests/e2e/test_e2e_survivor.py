@@ -8,8 +8,9 @@ from kit.backups import findings, option, power_off, set_option
 from kit.peer import Peer
 from kit.pool import MakePool
 from kit.recovery import done, recover
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -7,8 +7,9 @@ import random
 
 import pytest
 from kit.pool import MakePool
-from kit.waiting import until
 from searches import LONG
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 PEERS = 30 if LONG else 8

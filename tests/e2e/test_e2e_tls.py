@@ -13,12 +13,14 @@ from pathlib import Path
 
 import pytest
 from kit.https import asked
-from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
+from kit.peer import BIN, Peer
 from kit.pool import MakePool, Pool
 from kit.volfile import HANDSHAKE, volfile_ask
-from kit.waiting import until
 from kit.wire import recorded, streams
 
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
 from gd2cli.transport.token import bearer
 from gd2raft.sunrpc.dict_codec import encode_dict
 from gd2raft.sunrpc.oncrpc import encode_call
@@ -78,7 +80,7 @@ def test_no_secret_is_sent_in_clear_text_when_a_peer_joins_and_runs_commands(
     shown = {
         str(flow): data
         for flow, data in found.items()
-        if flow[0] != flow[2] and {PEER_PORT, REST_PORT} & {flow[1], flow[3]}
+        if flow[0] != flow[2] and {PEER_PORT, CLIENT_PORT} & {flow[1], flow[3]}
     }
     for peer in pool:
         shown[f"the log of {peer}"] = peer.log.read_bytes()
@@ -154,7 +156,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     until(authority.exists, "the pool's authority for clients is there")
 
     def ran(*more: str, what: str = "peer list") -> subprocess.CompletedProcess[str]:
-        words = ["--endpoints", f"https://{peer.address}:{REST_PORT}", *more]
+        words = ["--endpoints", f"https://{peer.address}:{CLIENT_PORT}", *more]
         words += ["--secret-file", str(peer.state / "auth"), *what.split()]
         return peer.machine.run([BIN / "gd2", *words])
 
@@ -174,7 +176,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     # another name that needs no name server: the address as one number
     number = int.from_bytes(bytes(map(int, peer.address.split("."))), "big")
     both_say(
-        "is not for", "another name", *trusting, "--endpoints", f"https://{number}:{REST_PORT}"
+        "is not for", "another name", *trusting, "--endpoints", f"https://{number}:{CLIENT_PORT}"
     )
     assert "its clock is behind" not in peer.log.read_text()
     days.write_text("61")
@@ -189,7 +191,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     assert pool.online("v") == pids
 
     tls = ssl.create_default_context(cafile=authority)
-    with tls.wrap_socket(peer.machine.connect(REST_PORT), server_hostname=peer.address) as stream:
+    with tls.wrap_socket(peer.machine.connect(CLIENT_PORT), server_hostname=peer.address) as stream:
         assert stream.version() == "TLSv1.3"
         program, version, procedure, args = volfile_ask("v")
         stream.sendall(frame(encode_call(7, program, version, procedure, args, credential=True)))
@@ -200,7 +202,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
 
     path, secret = "/v1/cluster/invitations", (peer.state / "auth").read_bytes().strip()
     seen = bearer("gd2", secret, "POST", path, int(time.time()), plain=True)
-    again = http.client.HTTPSConnection(peer.address, REST_PORT, context=tls)
+    again = http.client.HTTPSConnection(peer.address, CLIENT_PORT, context=tls)
     again.request("POST", path, "{}", {"Authorization": f"Bearer {seen}"})
     assert again.getresponse().status == 403, "a token of plain HTTP fetched a secret"
     again.close()

@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 from kit.machine import run_well
-from kit.peer import Peer, PeerResponse
+from kit.peer import Peer
 from kit.pool import MakePool, Pool, mark_of, open_pool
-from kit.waiting import until
+
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -30,7 +32,7 @@ class Background:
     """A request in a thread, because it hangs."""
 
     def __init__(self, peer: Peer, method: str, path: str, body: object, key: str = "") -> None:
-        self.answer: PeerResponse | None = None
+        self.answer: RestResponse | None = None
         self.error: Exception | None = None
 
         def run() -> None:
@@ -42,7 +44,7 @@ class Background:
         self._thread = threading.Thread(target=run, daemon=True)
         self._thread.start()
 
-    def wait(self) -> PeerResponse | None:
+    def wait(self) -> RestResponse | None:
         self._thread.join(160.0)
         assert not self._thread.is_alive(), "the request hangs"
         return self.answer
@@ -94,7 +96,7 @@ class Cast:
         )
         return asked
 
-    def made_to_fail(self, name: str) -> PeerResponse:
+    def made_to_fail(self, name: str) -> RestResponse:
         """Kill `dead` after it made its brick, so that it cannot undo it. Kill `slow` too."""
         asked = self.a_half_made_volume(name)
         self.dead.kill()

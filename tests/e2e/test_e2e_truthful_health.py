@@ -17,7 +17,8 @@ from kit.pool import MakePool, Pool
 from kit.repair import kill_machine
 from kit.stale_copies import OLD, files, filled
 from kit.traffic import writing
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

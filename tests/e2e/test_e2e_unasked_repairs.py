@@ -10,8 +10,8 @@ from kit.backups import findings
 from kit.crashes import automatic_result, crash, follow_advice, is_settled, repair_events
 from kit.pool import MakePool, Pool
 from kit.repair import tree
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.volumes.brick_layout import handle_of
 

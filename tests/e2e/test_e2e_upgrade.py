@@ -15,15 +15,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.devices import all_there, equip, write
-from kit.old_releases import Program, unpacked
+from kit.network import defaults, replicated
+from kit.old_releases import Program, install_current, unpacked
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
+from kit.users import users_of
 from kit.volfile import volfile
-from kit.waiting import until
 from releases import RELEASES, Release, newest
 from searches import draws
 
+from bench.rig.waiting import until
 from gd2raft import __version__
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 
@@ -42,7 +44,7 @@ JOB_S = 60.0
 @pytest.fixture  # tests that share a fixture would run one after the other
 def program_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], Program]:
     """Return the command that runs a release's daemon with the current Python."""
-    return functools.partial(unpacked, tmp_path_factory.getbasetemp())
+    return functools.partial(unpacked, tmp_path_factory)
 
 
 class Upgrade:
@@ -293,3 +295,37 @@ def test_peers_are_upgraded_in_every_order(
     program_of: Callable[[Release], Program],
 ) -> None:
     upgraded(make_pool(len(order) + 1), program_of(LATEST), order, thorough=True)
+
+
+@pytest.mark.long
+def test_users_notice_neither_an_upgrade_from_the_latest_release_nor_a_rollback(
+    make_pool: MakePool, program_of: Callable[[Release], Program]
+) -> None:
+    pool = defaults(make_pool(3, "namespaces", spare=1))
+    for peer in pool.peers:
+        peer.program[:0] = program_of(LATEST)
+        peer.start().ready()
+    pool.form()
+    servers = [peer.address for peer in pool.peers]
+    replicated(pool, "v", servers)
+    first, level = pool[0], pool[0].status["upgrade"]["feature-level"]
+
+    with users_of(pool.spare[0], servers) as users:
+
+        def replace(peer: Peer, program: Program) -> None:
+            with users.replacing(peer.address):
+                install_current(peer).program[:0] = program
+                peer.start().ready()
+                pool.whole()
+
+        first.gd2_done("cluster", "upgrade", "hold")
+        for peer in pool.peers:
+            replace(peer, [])
+        replace(first, program_of(LATEST))
+        versions = [peer["version"] for peer in first.status["peers"]]
+        assert sorted(versions) == sorted([str(LATEST), __version__, __version__])
+        assert first.status["upgrade"]["feature-level"] == level
+        replace(first, [])
+        first.gd2_done("cluster", "upgrade", "finish")
+        until(lambda: first.status["upgrade"]["feature-level"] == FEATURE_LEVEL, "it is finished")
+        users.await_progress()

@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 from kit.backups import back_up
 from kit.pool import MakePool
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

@@ -9,8 +9,8 @@ from kit.pool import NO_SPINNING, MakePool
 from kit.traffic import Writer
 from kit.volfile import volfile_answer
 from kit.volume_tls import LOOKED_FOR, certify, client_machine, talks_tls
-from kit.waiting import until
 
+from bench.rig.waiting import until
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import SECURE_ACCESS
 
@@ -57,7 +57,9 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         assert b"vol-servers" in volfile_answer(peer, "v")
         for words in (("stop", "v"), ("tls", "v", "on"), ("start", "v")):
             peer.gd2_done("volume", *words)
-        assert b"vol-servers" not in volfile_answer(peer, "v"), "others give it no certificate"
+        # Other peers would give it no certificate, so it learns only of its own daemon.
+        servers = volfile_answer(peer, "v").partition(b"vol-servers")[2].strip(b"\0 ")
+        assert servers.decode() == f"{peer.address}:24007"
         target = client.directory / "mount"
         target.mkdir()
         mount = ["mount", "-t", "glusterfs", f"{peer.address}:/v", target]

@@ -9,7 +9,8 @@ import pytest
 from kit.backups import copy_state
 from kit.peer import Peer
 from kit.pool import MakePool, Pool, open_pool
-from kit.waiting import pause, until
+
+from bench.rig.waiting import pause, until
 
 pytestmark = pytest.mark.real
 

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 from kit.pool import MakePool, Pool
-from kit.waiting import until
 from searches import long_only
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

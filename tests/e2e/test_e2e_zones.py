@@ -4,7 +4,8 @@ import pytest
 from kit.peer import Peer
 from kit.pool import MakePool
 from kit.traffic import writing
-from kit.waiting import until
+
+from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
 

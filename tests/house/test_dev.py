@@ -79,9 +79,7 @@ def module(monkeypatch, tmp_path) -> Parts:
         "ROOT": ".",
         "TOOLS": ".dev",
         "DOWNLOADS": ".dev/downloads",
-        "RERUN_RECORD": ".dev/rerun",
         "LONG_TESTS": "long.jsonl",
-        "SECOND_ATTEMPTS": "second.jsonl",
         "VENV": ".venv",
         "PYTHON": ".venv/bin/python",
         "LOCK_FILE": "lock",
@@ -414,33 +412,6 @@ def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, 
     assert (installed, extras) == (packages.split(), [extra])
 
 
-@pytest.mark.parametrize(("failures", "code", "second"), [(1, 0, "passed"), (2, 1, "FAILED AGAIN")])
-def test_a_failed_system_test_runs_again_in_a_new_process_and_blocks_a_release(
-    module, monkeypatch, capfd, failures, code, second
-):
-    module.TOOLS.mkdir()
-    (module.ROOT / "conftest.py").write_text("pytest_plugins = ['tiers', 'recording']\n")
-    (module.ROOT / "test_it.py").write_text(
-        "import os, pathlib\n"
-        "def test_sound(): pathlib.Path('sound').touch(exist_ok=False)\n"
-        "def test_flaky():\n"
-        "    pathlib.Path(f'pid-{os.getpid()}').touch()\n"
-        f"    assert len(list(pathlib.Path().glob('pid-*'))) > {failures}\n"
-    )
-    monkeypatch.setenv("PYTHONPATH", f"{ROOT}:{ROOT}/tests:{ROOT}/.ci")
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.setattr(module, "pytest_words", lambda _: [sys.executable, "-m", "pytest"])
-    assert module.run_system_tier([]) == code
-    assert f"FAILED, then {second}: test_it.py::test_flaky\n" in capfd.readouterr().err
-    with pytest.raises(module.Stop, match=r"had to repeat test_it\.py::test_flaky"):
-        module.cmd_release([])
-    monkeypatch.setattr(module, "run_to_its_end", lambda *_: 0)
-    assert module.run_system_tier([]) == 0
-    assert not module.RERUN_RECORD.exists()
-    stored = [(each.test, "1 > 1" in each.reason) for each in module.read(module.SECOND_ATTEMPTS)]
-    assert stored == ([] if code else [("test_it.py::test_flaky", True)])
-
-
 def test_a_release_lists_the_tests_that_have_not_passed_since_the_previous_one(
     module, monkeypatch, capsys
 ):
@@ -453,10 +424,6 @@ def test_a_release_lists_the_tests_that_have_not_passed_since_the_previous_one(
                 module.LONG_TESTS, module.Attempt(test, outcome, "why", "c", "1.10.0", "")
             )
     module.append(module.LONG_TESTS, module.Attempt("old", "passed", "", "b", "1.9.0", ""))
-    for release, tests in {"1.9.0": "fixed fixed twice", "1.10.0": "once twice"}.items():
-        for test in tests.split():
-            module.note_second_attempt(module.Attempt(test, "failed", "", "c", release, ""))
-    assert capsys.readouterr().err.count("in 2 runs, so find the cause") == 2
     monkeypatch.setattr(module, "long_tests", lambda: [*history, "old"])
     for name in ("set_up", "become"):
         monkeypatch.setattr(module, name, lambda *words, **_: 0)
@@ -465,5 +432,4 @@ def test_a_release_lists_the_tests_that_have_not_passed_since_the_previous_one(
         "dev: failed at c: bad (why)",
         "dev: skipped at c: unable (why)",
         "dev: not run since 1.10.0: old",
-        "dev: needed a second attempt in 2 runs: twice",
     ]

@@ -139,13 +139,14 @@ def test_a_test_in_two_tiers_fails_the_collection(project: Path) -> None:
     assert "test_alone is marked for two tiers" in done.stderr
 
 
-def test_the_listed_failures_of_a_parallel_run_can_be_run_again(project: Path) -> None:
+def test_the_recorded_failures_of_a_parallel_run_can_be_run_again(project: Path) -> None:
     (project / "test_mixed.py").write_text(
         "import pytest\n@pytest.mark.parametrize('text', ['a@b.c', 'd e'])\n"
         "def test_with(text): assert False\ndef test_without(): assert False\n"
     )
-    run(project, *PARALLEL, "--failed-to=failed")
-    assert "3 failed" in run(project, *(project / "failed").read_text().splitlines()).stdout
+    run(project, *PARALLEL, "--record-to=failed")
+    names = [each.test for each in outcomes.read(project / "failed")]
+    assert len(names) == 3 and "3 failed" in run(project, *names).stdout
 
 
 def test_stored_durations_put_the_slowest_test_first_and_follow_the_tests(project: Path) -> None:
@@ -175,7 +176,7 @@ def test_one_line_reports_the_tests_that_need_root(project: Path) -> None:
 
 
 def test_ci_fails_a_real_test_that_it_cannot_run(project: Path) -> None:
-    done = run(project, "--failed-to=failed", CI="true", LACKS="/dev/fuse")
+    done = run(project, CI="true", LACKS="/dev/fuse")
     assert done.returncode == 1
     assert "real bricks and mounts need /dev/fuse (CI may not skip it)" in done.stdout
-    assert (project / "failed").read_text() == "test_mixed.py::test_listed\n"
+    assert "ERROR test_mixed.py::test_listed" in done.stdout

@@ -26,7 +26,7 @@ import structlog
 from network_kit import HOST, Network, VirtualLoop
 from searches import draws
 
-from bench.rig.ours import join_secret
+from bench.rig.daemon import join_secret
 from gd2raft.commands.peer_add import PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.config import PEER_PORT, Config

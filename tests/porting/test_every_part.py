@@ -14,10 +14,10 @@ from kit.https import asked
 from kit.peer import Peer
 from kit.pool import Mount, Pool, open_pool
 from kit.volfile import volfile_ask
-from kit.waiting import until
 from porting_kit import XATTR, label_of, run, with_package
 from releases import Release, git
 
+from bench.rig.waiting import until
 from gd2raft.extension.feature import Feature
 
 PASSPHRASE = "correct horse"

@@ -13,9 +13,10 @@ from pathlib import Path
 import pytest
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
-from kit.waiting import until
 from porting_kit import label_of, run, with_package
 from searches import long_only
+
+from bench.rig.waiting import until
 
 
 @pytest.fixture

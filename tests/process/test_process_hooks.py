@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from waiting import until
 
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 from gd2raft.daemon import event_loop
 from gd2raft.gluster.hooks import troubles
 from gd2raft.process.file_watch import DirectoryWatch

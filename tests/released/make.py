@@ -19,10 +19,10 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "e2e"))
 
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
-from kit.waiting import until
 from promises import error_codes, promises
 from releases import Release, git
 
+from bench.rig.waiting import until
 from gd2raft import __version__
 
 VOLUMES: dict[str, tuple[object, ...]] = {
@@ -86,7 +86,7 @@ def fill(pool: Pool) -> None:
     (pool.mount("rep").path / "projects").mkdir()
     first.gd2_done("volume", "quota", "rep", "limit-usage", "/projects", "10GB")
     for peer in pool.peers:
-        place = peer.folder / "devices"
+        place = peer.directory / "devices"
         place.mkdir()
         first.gd2_done("device", "add", peer, place, "provisioner", "loop", "size", "2GiB")
     first.gd2_done("volume", "create", "sized", "size", "1GiB", "replica", 3)

@@ -102,7 +102,11 @@ class Release(NamedTuple):
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as sources:
             sources.extractall(target, filter="tar")
         old_sources.adapt(target)
-        return {"PYTHONPATH": ":".join(map(str, (target, target / "cli", target / "volgen")))}
+        return {"PYTHONPATH": python_path(target)}
+
+
+def python_path(sources: Path) -> str:
+    return ":".join(map(str, (sources, sources / "cli", sources / "volgen")))
 
 
 def git(*words: str) -> subprocess.CompletedProcess[bytes]:

@@ -6,8 +6,9 @@ import time
 from collections.abc import Callable
 
 import pytest
-from kit.waiting import until
 from rest_kit import SECRET, HttpAnswer, Rest, make_token
+
+from bench.rig.waiting import until
 
 PATH = "/v1/volumes"
 

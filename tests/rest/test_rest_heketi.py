@@ -6,10 +6,10 @@ from typing import Any
 import msgspec
 import pytest
 from heketi_kit import CLUSTER, NODE, OTHER_NODE, UNKNOWN, ask, equipped, get, make_volume, refusal
-from kit.waiting import until
 from openapi_kit import complaints
 from rest_kit import OTHER, PEER, Rest, make_token
 
+from bench.rig.waiting import until
 from gd2raft.core import kv, model
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of

@@ -20,9 +20,9 @@ from heketi_kit import (
     make_volume,
     refusal,
 )
-from kit.waiting import until
 from rest_kit import OTHER, PEER, HttpAnswer, Rest, make_token
 
+from bench.rig.waiting import until
 from gd2raft.core import model, plan
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import hex_of

@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from kit.waiting import until
 from rest_kit import SECRET, Rest, answers_in, make_token, read_answer, read_answer_of
 
+from bench.rig.waiting import until
 from gd2raft.rest.backend import Limits
 
 CREATE = "/v1/volumes"

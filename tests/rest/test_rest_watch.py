@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import pytest
-from kit.waiting import until
 from rest_kit import OTHER, PEER, Rest, make_token
 from stream_kit import Stream
 
+from bench.rig.waiting import until
 from gd2raft.core import kv, model
 from gd2raft.rest.backend import Compacted, Limits
 

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from kit.waiting import until
 from rest_kit import OTHER, PEER, SECRET, Rest, make_token, read_answer
 
+from bench.rig.waiting import until
 from gd2raft import config
 from gd2raft.core.security import login_limit
 from gd2raft.rest.backend import Limits

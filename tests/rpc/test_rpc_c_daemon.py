@@ -10,8 +10,10 @@ from typing import NamedTuple
 
 import pytest
 from c_kit import PROGRAM_S
-from kit.peer import PEER_PORT, Peer
+from kit.peer import Peer
 from kit.pool import Pool, open_pool
+
+from bench.rig.daemon import PEER_PORT
 
 pytestmark = pytest.mark.real
 

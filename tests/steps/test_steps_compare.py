@@ -187,9 +187,10 @@ def test_only_the_times_that_clients_record_spare_the_reading_of_a_file(
     monkeypatch.setattr(
         brick_listing, "read_span", lambda at, span: read.add(span.path) or read_span(at, span)
     )
-    for changed_s, brick in enumerate(bricks):
-        os.setxattr(brick / "m", RECORDED_TIMES, struct.pack(">17x6Q", 1, 0, 1, 0, changed_s, 0))
-        os.setxattr(brick / "a.b", RECORDED_TIMES, struct.pack(">17x6Q", changed_s, 0, 1, 0, 0, 0))
+    times = struct.Struct(">9x6Q")  # Seconds and nanoseconds of the change, write and access times.
+    for other_ns, brick in enumerate(bricks):
+        os.setxattr(brick / "m", RECORDED_TIMES, times.pack(1, 0, 1, 0, 0, other_ns))
+        os.setxattr(brick / "a.b", RECORDED_TIMES, times.pack(1, other_ns, 1, 0, 0, 0))
     compare(*bricks)
     assert "/m" not in read and {"/a.b", "/a/z"} <= read
 

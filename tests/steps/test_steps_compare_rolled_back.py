@@ -37,7 +37,7 @@ class Peers:
 
 
 def record_write(file: Path, at: int) -> None:
-    os.setxattr(file, RECORDED_TIMES, struct.pack(">17x6Q", at, 0, at, 0, 0, 0))
+    os.setxattr(file, RECORDED_TIMES, struct.pack(">9x6Q", at, 0, at, 0, 0, 0))
 
 
 @pytest.fixture

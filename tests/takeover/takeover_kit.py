@@ -3,11 +3,12 @@
 from pathlib import Path
 
 import pytest
-from kit.machine import Namespaced, Running
+from kit.machine import ForkingNamespaced
 
 from bench.rig import namespaces, theirs
+from bench.rig.daemon import PROGRAMS
+from bench.rig.machine_kinds import Running
 from bench.rig.namespaces import Host
-from bench.rig.pool import PROGRAMS
 from bench.takeover.cluster import READY_S, Cluster, config
 
 pytestmark = [
@@ -29,12 +30,10 @@ class ForkedCluster(Cluster):
         self._daemons: list[Running] = []  # a fork lives as long as its object
 
     def gd2(self, peer: Host, *words: str, check: bool = True) -> str:
-        done = Namespaced(self._rig, peer).run(self.command(peer, *words), READY_S)
+        done = ForkingNamespaced(peer).run(self.command(peer, *words), READY_S)
         assert done.returncode == 0 or not check, done
         return done.stdout + done.stderr
 
     def start_gd2raft(self, peer: Host) -> None:
         command = [PROGRAMS / "gd2raft", "--config", config(peer)]
-        self._daemons.append(
-            Namespaced(self._rig, peer).start(command, peer.directory / "gd2raft.log")
-        )
+        self._daemons.append(ForkingNamespaced(peer).start(command, peer.directory / "gd2raft.log"))

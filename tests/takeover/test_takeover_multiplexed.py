@@ -5,7 +5,7 @@ from pathlib import Path
 
 from takeover_kit import ForkedCluster, pytestmark
 
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 __all__ = ["pytestmark"]
 

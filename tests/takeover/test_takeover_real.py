@@ -5,9 +5,12 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
+from kit.users import users_of
 from searches import draws
 from takeover_kit import ForkedCluster, pytestmark
 
+from bench.rig.machine_kinds import Namespaced
 from bench.rig.namespaces import Host
 from bench.takeover import run
 from bench.takeover.kills import at_point
@@ -34,6 +37,22 @@ def test_three_peers_migrate_and_return_while_clients_write(tmp_path: Path) -> N
         cluster.gluster("volume", "set", "rep", QUORUM, "server")
         run.elsewhere(cluster)
         assert list(run.journey(cluster, ["rep", "far"])) == []
+
+
+@pytest.mark.long
+def test_users_do_not_notice_a_takeover(tmp_path: Path) -> None:
+    with ForkedCluster(3, tmp_path) as cluster:
+        cluster.volume("v", ["replica", "3"], 3)
+        cluster.until_adopted(cluster.peers[0], "v")
+        servers = [peer.name for peer in cluster.peers]
+        with users_of(Namespaced(cluster.outside), servers) as users:
+            code: list[str] = []
+            for peer in cluster.peers:
+                with users.replacing(peer.name):
+                    code = [cluster.take_over(peer, *code)]
+                    cluster.until_adopted(peer, "v")
+            cluster.takeover(cluster.peers[0], "finish")
+            users.await_progress()
 
 
 def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins(

@@ -5,8 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kit.waiting import until
-
+from bench.rig.waiting import until
 from gd2raft.takeover import services
 
 OUTLIVED = """

@@ -5,8 +5,9 @@ bricks.
 from collections.abc import Iterator
 
 import pytest
-from kit.waiting import until
 from systemd_machine import SystemdMachine, systemd_machine, why_not
+
+from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -1,10 +1,19 @@
 """Accounts for every command of `gd2`. A test fails for a new one until it is entered here."""
 
-from bench.admin.draws import bricks, features, pool, second_site, servers, snapshots, volumes
+from bench.admin.draws import (
+    access,
+    bricks,
+    features,
+    pool,
+    second_site,
+    servers,
+    snapshots,
+    volumes,
+)
 from bench.admin.draws.dice import Draw
 from gd2cli.tree import ALONE, TREE
 
-SUBJECTS = (volumes, bricks, features, snapshots, servers, pool, second_site)
+SUBJECTS = (volumes, bricks, features, snapshots, servers, pool, second_site, access)
 DRAWS: list[Draw] = [draw for subject in SUBJECTS for draw in subject.DRAWS]
 
 UNCHANGING = {
@@ -32,7 +41,6 @@ UNCHANGING = {
 """The commands that do not change the pool, by their group."""
 
 EXCLUDED = {
-    "It changes only the volumes of an earlier release or of glusterd.": ("volume upgrade",),
     "It needs hardware that is lost for good or misplaced, which `bench advice` provides.": (
         *("peer replace", "volume adopt-brick", "device adopt"),
     ),
@@ -48,9 +56,6 @@ EXCLUDED = {
     ),
     "It needs a pool that glusterd has managed, which `bench takeover` builds.": (
         *("takeover run", "takeover finish", "takeover undo"),
-    ),
-    "The run depends on its client being admitted from beginning to end.": (
-        *("client allow", "client remove"),
     ),
     "It is a service for Kubernetes that never returns.": ("csi serve",),
 }

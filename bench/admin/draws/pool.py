@@ -47,11 +47,11 @@ def change_account(dice: Dice) -> list[Event]:
     return [event]
 
 
-@DRAWS.add("webhook add", "webhook remove", weight=0.4)
+@DRAWS.add("webhook add", "webhook remove", weight=0.7)
 def change_webhook(dice: Dice) -> list[Event]:
-    return [
-        gd2("webhook remove" if dice.state.names_below("webhooks/") else "webhook add", WEBHOOK)
-    ]
+    if dice.state.names_below("webhooks/"):
+        return [gd2("webhook remove", WEBHOOK)]
+    return [gd2("webhook add", WEBHOOK, dice.maybe("token exposed"))]
 
 
 @DRAWS.add("alert add", "alert remove", "alert heartbeat", weight=0.5)

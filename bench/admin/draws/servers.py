@@ -19,7 +19,9 @@ def add_peer(dice: Dice) -> list[Event]:
     name = dice.spare_server()
     if dice.chance(0.6):
         return [gd2("peer probe", name)]
-    return [gd2("peer invite", name), gd2("peer join", TOKEN, at=server_index(name))]
+    join = gd2("peer join", TOKEN, at=server_index(name))
+    with_old_token = [join] if dice.chance(0.5) else []
+    return [*with_old_token, gd2("peer invite", name), join]
 
 
 @DRAWS.add("peer detach", weight=1.5)

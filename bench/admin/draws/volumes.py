@@ -24,6 +24,7 @@ OPTIONS = {
     "cluster.server-quorum-type": ("server", "none"),
     "features.uss": ("on", "off"),
     "user.careful-migration": ("on", "off"),
+    "user.detect-overwrites": ("on", "off"),
     "user.protect-open-files": ("on", "off"),
 }
 """Options that add an xlator, start a service or change what the daemon does. `bench options` tries
@@ -139,6 +140,12 @@ def use_group(dice: Dice) -> list[Event]:
     if dice.chance(0.3):
         return [gd2("volume group delete", dice.choose(groups))]
     return [gd2("volume set", dice.volume().name, "group", dice.one_of(*groups, "db-workload"))]
+
+
+@DRAWS.add("volume upgrade", weight=0.4)
+def upgrade(dice: Dice) -> list[Event]:
+    """All volumes of a run have the safe defaults, so this must succeed and change nothing."""
+    return [gd2("volume upgrade", dice.one_of("all", dice.volume().name))]
 
 
 @DRAWS.add("apply")

@@ -13,7 +13,7 @@ from bench.fleet.operate.observers import MoveWatch, inbox
 from bench.fleet.operate.site import WAIT_S, ZonedSite
 from bench.fleet.state import ZONES, zone_of
 from bench.rig.namespaces import Host
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.waiting import NotDone, wait_for
 from gd2raft.features.alerts.rules import SETTLE_S
 
 Volumes = Sequence[Files]

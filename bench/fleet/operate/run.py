@@ -13,7 +13,7 @@ from bench.fleet.operate.files import Files
 from bench.fleet.operate.jobs import JOBS, await_writes, require, require_right_bytes
 from bench.fleet.operate.site import ZonedSite
 from bench.rig.namespaces import Rig, RigError, why_not
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 PEERS, PEERS_MIN = 24, 12
 """With three peers in each zone, 4+2 still fits after a server and a zone have gone."""

@@ -9,10 +9,12 @@ from typing import NamedTuple
 from bench.advice.follower import is_well
 from bench.fleet.state import ZONES, zone_of
 from bench.integrity.disks import STATE
-from bench.rig import machine, ours
+from bench.rig import machine
+from bench.rig.daemon import PROGRAMS
 from bench.rig.namespaces import Host, Rig
-from bench.rig.pool import GD2RAFT, PROGRAMS, Done
-from bench.rig.sides import NotDone, wait_for
+from bench.rig.pool import GD2RAFT, Done
+from bench.rig.rest import Inside, Json, RestFailed, decoded, request
+from bench.rig.waiting import NotDone, wait_for
 
 DEVICE_BYTES = 8 * 2**30
 WAIT_S, COMMAND_S = 300.0, 900.0
@@ -88,20 +90,18 @@ class ZonedSite:
         with (self.rig.directory / "commands.log").open("a") as log:
             log.write(f"{time.strftime('%T', time.gmtime())} {text}\n")
 
-    def request(
-        self, method: str, path: str, body: ours.Json = None, host: Host | None = None
-    ) -> ours.Json:
+    def request(self, method: str, path: str, body: Json = None, host: Host | None = None) -> Json:
         host = host or self.console
         secret = host.path(f"{STATE}/auth").read_text().strip()
-        with contextlib.closing(ours.Inside(host)) as connection:
-            return ours.decoded(ours.request(connection, secret, method, path, body, host.name))
+        with contextlib.closing(Inside(host)) as connection:
+            return decoded(request(connection, secret, method, path, body, host.name))
 
-    def get(self, path: str, host: Host | None = None) -> ours.Json:
+    def get(self, path: str, host: Host | None = None) -> Json:
         """Return an answer. A daemon that is starting or changing its secret gets some time."""
         answers = []
 
         def has_answered() -> bool:
-            with contextlib.suppress(OSError, http.client.HTTPException, ours.RestFailed):
+            with contextlib.suppress(OSError, http.client.HTTPException, RestFailed):
                 answers.append(self.request("GET", path, host=host))
             return bool(answers)
 

@@ -33,7 +33,7 @@ from bench.integrity.versus.space import LargeFiles
 from bench.integrity.volume_types import VolumeType
 from bench.integrity.workload import HIDDEN
 from bench.integrity.writer import Writer
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 PACE_S = 0.7
 KEPT_LEDGERS, KEEPER_PACE_S = 16, 0.3

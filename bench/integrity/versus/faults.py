@@ -12,7 +12,7 @@ from bench.integrity.versus.scene import MOUNTING_PEERS, Scene
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GLUSTERD
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 BREAKS_S = ((5, 11), (12, 25))
 LONG_BREAK_S = 24

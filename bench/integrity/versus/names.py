@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bench.integrity.pacing import DEADLINE_S
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 REST_S = 3.0
 """Clients store their marks and versions about a second after their last change."""

@@ -21,7 +21,7 @@ from bench.integrity.versus.scene import TYPES
 from bench.peers.against import environment_of
 from bench.rig import namespaces, theirs
 from bench.rig.pool import GD2RAFT, GLUSTERD
-from bench.rig.sides import NotDone
+from bench.rig.waiting import NotDone
 
 CELLS = [f"{fault}/{kind}" for fault in FAULTS for kind in TYPES]
 DAEMONS = (GD2RAFT, GLUSTERD)

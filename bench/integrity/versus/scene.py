@@ -19,7 +19,7 @@ from bench.integrity.versus.records import BYTES, MOUNTS, NAMES, OTHER, SPACE
 from bench.integrity.volume_types import VolumeType
 from bench.rig.namespaces import Host
 from bench.rig.pool import GD2RAFT
-from bench.rig.sides import READY_DEADLINE_S, NotDone, wait_for
+from bench.rig.waiting import READY_DEADLINE_S, NotDone, wait_for
 
 _KNOWN = volume_types.TYPES | {"replica2x2": VolumeType("replica2x2", "replica 2", 2, sets=2)}
 TYPES = {n: _KNOWN[n] for n in ("replica2", "replica3", "arbiter", "replica2x2", "disperse21")}

@@ -6,10 +6,10 @@ import signal
 from pathlib import Path
 from typing import Any
 
+from bench.rig.waiting import until
 from gd2raft.devices.pause import is_stopped
 
 from .peer import Peer
-from .waiting import until
 
 
 def power_off(*peers: Peer) -> None:

@@ -4,10 +4,10 @@ import json
 import os
 from typing import Any
 
+from bench.rig.waiting import until
 from kit import damage
 from kit.damage import Vandal
 from kit.pool import Mount, Pool
-from kit.waiting import until
 
 SEED = int(os.environ.get("GD2_SEED", "1"))
 SIX = (0, 1, 2, 0, 1, 2)

@@ -7,8 +7,9 @@ A test then need not wait for its timer. Start the daemon after
 import socket
 from pathlib import Path
 
+from bench.rig.waiting import DEADLINE_S, until
+
 from .peer import Peer
-from .waiting import DEADLINE_S, until
 
 SERVER = Path(__file__).with_name("controller_server.py")
 ON_DEMAND = f"exec(open({str(SERVER)!r}).read(), {{}})\n"

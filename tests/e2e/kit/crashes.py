@@ -6,10 +6,10 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from bench.rig.waiting import until
 from gd2raft.gluster import crash_note
 from kit.backups import power_off
 from kit.peer import Peer
-from kit.waiting import until
 
 
 def crash(peer: Peer) -> None:

@@ -5,10 +5,11 @@ import os
 from pathlib import Path
 from typing import Any
 
-from .machine import Machine
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
+
 from .peer import BIN
 from .pool import NO_SPINNING, Pool
-from .waiting import until
 
 MIB = 1 << 20
 SHARED = {"mount": {}, "access_mode": {"mode": "MULTI_NODE_MULTI_WRITER"}}

@@ -1,6 +1,6 @@
 """Damages a volume in ways whose report is known, and compares its bricks without gd2raft.
 
-The changes to a brick are those of `bench repair`, in bench/repair/edits.py.
+The changes to a brick are those of `bench repair`, in bench/rig/damage/edits.py.
 """
 
 import itertools
@@ -12,9 +12,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.repair import edits
-from bench.repair.bricks import GFID, Brick, Node
-from bench.repair.edits import flip, gfid_of
+from bench.rig.damage import edits
+from bench.rig.damage.bricks import GFID, Brick, Node
+from bench.rig.damage.edits import flip, gfid_of
 from kit.pool import Pool
 
 MIB = 1 << 20

@@ -9,7 +9,7 @@ import pytest
 
 from bench.rig import machine
 from bench.rig.pool import Pool
-from bench.rig.sides import wait_for
+from bench.rig.waiting import wait_for
 
 WAIT_S = 150.0
 PRE_S, TIMED_OUT = 45, 124

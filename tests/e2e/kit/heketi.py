@@ -13,8 +13,9 @@ from typing import Any
 
 import jwt
 
+from bench.rig.waiting import until
+
 from .peer import Peer
-from .waiting import until
 
 OPERATION_S = 90.0
 TOKEN_S = 30

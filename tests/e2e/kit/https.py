@@ -3,7 +3,8 @@
 import json
 import sys
 
-from kit.peer import REST_PORT, Peer
+from bench.rig.rest import CLIENT_PORT
+from kit.peer import Peer
 
 ASK = """
 import asyncio, json, os, struct, sys
@@ -22,6 +23,8 @@ for ask in asks:
 def asked(by: Peer, of: Peer, asks: list[tuple[int, int, int, bytes]], uid: int = 0) -> list[bytes]:
     """Return the replies of a peer's GlusterFS port to a process on another peer's machine."""
     words = json.dumps([(*ask[:3], ask[3].hex()) for ask in asks])
-    done = by.machine.run([sys.executable, "-c", ASK, of.address, str(REST_PORT), str(uid), words])
+    done = by.machine.run(
+        [sys.executable, "-c", ASK, of.address, str(CLIENT_PORT), str(uid), words]
+    )
     assert done.returncode == 0, done.stderr
     return [bytes.fromhex(line) for line in done.stdout.split()]

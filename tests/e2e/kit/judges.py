@@ -39,12 +39,16 @@ class Counter:
         self._first.close()
 
 
+def _connect(path: Path) -> sqlite3.Connection:
+    return sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+
+
 class Database:
     """An SQLite database with one lasting connection."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self._lasting = sqlite3.connect(path, isolation_level=None)
+        self._lasting = _connect(path)
         self._lasting.execute("create table t (n)")
 
     def insert(self, rows: int) -> None:
@@ -55,7 +59,7 @@ class Database:
 
     def reopen(self) -> None:
         self.close()
-        self._lasting = sqlite3.connect(self.path, isolation_level=None)
+        self._lasting = _connect(self.path)
 
     def close(self) -> None:
         self._lasting.close()

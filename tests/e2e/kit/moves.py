@@ -2,8 +2,11 @@
 
 from collections.abc import Sequence
 
-from .peer import PEER_PORT, REST_PORT, Peer
-from .waiting import until
+from bench.rig.daemon import PEER_PORT
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
+
+from .peer import Peer
 
 MOVED_WITHIN_S = 60.0
 
@@ -30,7 +33,7 @@ def move(peer: Peer, address: str) -> None:
 
 def known_at(peer: Peer, members: Sequence[Peer]) -> None:
     """Wait until all members see the peer online at its current address."""
-    wanted = (f"{peer.address}:{PEER_PORT}", f"{peer.address}:{REST_PORT}", peer.address, True)
+    wanted = (f"{peer.address}:{PEER_PORT}", f"{peer.address}:{CLIENT_PORT}", peer.address, True)
     for member in members:
         until(
             lambda member=member: place_of(peer.id, member) == wanted,

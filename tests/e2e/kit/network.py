@@ -6,17 +6,22 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from .machine import Loopback, Machine, run_well
-from .peer import PEER_PORT, REST_PORT, Peer
+from bench.rig.daemon import PEER_PORT
+from bench.rig.machine_kinds import Loopback, Machine
+from bench.rig.mounts import mount_command
+from bench.rig.rest import CLIENT_PORT
+from bench.rig.waiting import until
+
+from .machine import run_well
+from .peer import Peer
 from .pool import Pool
-from .waiting import until
 
 LOCALHOST = "127.0.0.1 localhost\n"
 
 
 def defaults(pool: Pool, **settings: object) -> Pool:
     """Make the daemons listen on all addresses of their machines."""
-    usual = {"peeraddress": f":{PEER_PORT}", "clientaddress": f":{REST_PORT}"}
+    usual = {"peeraddress": f":{PEER_PORT}", "clientaddress": f":{CLIENT_PORT}"}
     for peer in pool.peers:
         peer.configure(**{**usual, **settings})
     return pool
@@ -33,8 +38,7 @@ def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
     target = machine.directory / "mnt"
     target.mkdir(exist_ok=True)
     log = machine.directory / "client.log"
-    words = ",".join((f"log-file={log}", *options))
-    run_well(machine, ["mount", "-t", "glusterfs", "-o", words, source, target], 40)
+    run_well(machine, mount_command(source, target, [f"log-file={log}", *options]), 40)
     try:
         yield machine.seen(target)
     finally:

@@ -6,9 +6,9 @@ import random
 from collections.abc import Callable
 from pathlib import Path
 
+from bench.rig.waiting import until
 from kit.damage import MIB
 from kit.pool import Pool
-from kit.waiting import until
 
 SHAPES = {
     "replica2": {"peers": (0, 1), "replica": 2},

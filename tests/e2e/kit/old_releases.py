@@ -1,29 +1,37 @@
 """Runs the daemon of an earlier release, and upgrades its pool."""
 
-import functools
+import compileall
 import signal
 from pathlib import Path
 
 import pytest
-from releases import NoHistory, Release
+from once_per_run import built_once
+from releases import NoHistory, Release, python_path
 
+from bench.rig.waiting import until
 from gd2raft.core.pool.feature_levels import OLDEST_LEVEL
 from kit.peer import Peer
 from kit.pool import Pool
-from kit.waiting import until
 
 Program = list[Path | str]
 
 
-@functools.cache
-def unpacked(directory: Path, release: Release) -> Program:
-    sources = directory / f"release-{release}"
+def unpacked(factory: pytest.TempPathFactory, release: Release) -> Program:
+    """Return the words that make a daemon run the release.
+
+    The sources are compiled first, because the daemons of a pool would all do that at their start.
+    """
+
+    def unpack(directory: Path) -> None:
+        release.sources(directory)
+        compileall.compile_dir(directory, quiet=2)
+
     try:
-        found = release.sources(sources)
+        sources = built_once(factory, f"release-{release}", unpack)
     except NoHistory as error:
         pytest.skip(str(error))
     # A worker that starts as `python -m` imports from its working directory before PYTHONPATH.
-    return ["/usr/bin/env", f"--chdir={sources}", *(f"{k}={v}" for k, v in found.items())]
+    return ["/usr/bin/env", f"--chdir={sources}", f"PYTHONPATH={python_path(sources)}"]
 
 
 def install_current(peer: Peer) -> Peer:

@@ -1,60 +1,30 @@
-"""One peer: a daemon on a machine, with its directory.
+"""One peer of a test: the lab's daemon, with assertions on its responses and on its log.
 
-Tests start and kill it, and query it as users do: over REST and with `gd2`.
+Tests query it as users do: over REST, with `gd2` and with `gluster`.
 """
 
-import http.client
 import itertools
 import json
 import os
 import re
 import signal
-import socket
-import struct
 import subprocess
 import sys
-import time
-from email.message import Message
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from bench.rig.ours import join_secret
-from gd2cli.transport import token
+from bench.rig.daemon import PROGRAMS, Daemon
+from bench.rig.machine_kinds import Machine
+from bench.rig.rest import RestResponse, decoded, exchange, signed_headers
+from bench.rig.waiting import DEADLINE_S
 
 from . import daemon_logs
 from .forked import daemon_after
-from .machine import Machine, Namespaced, Running
-from .waiting import DEADLINE_S, until
 
-BIN = Path(os.environ.get("GD2_BIN") or Path(sys.executable).parent)
-REST_PORT, PEER_PORT = 24007, 24008
-STOP_S = 20.0
-LOG_TAIL_CHARS = 12_000
-NO_TIME_WAIT = struct.pack("ii", 1, 0)
-"""Each poll would leave a socket behind for a minute."""
+BIN = Path(os.environ.get("GD2_BIN") or PROGRAMS)
 LAB_BRICKS = "split-brain:two-copies,power-cut"
 """What requests accept by default. Most tests have two copies or bricks in memory to save time."""
-
-
-class PeerResponse(NamedTuple):
-    """A REST response. `body` is the decoded JSON, or None if it is empty."""
-
-    status: int
-    headers: Message
-    body: Any
-
-    @property
-    def message(self) -> str:
-        """Return the messages and hints of an error as one text."""
-        errors = self.body.get("errors", []) if isinstance(self.body, dict) else []
-        return "; ".join(f"{e['message']} ({e.get('fields', {}).get('hint', '')})" for e in errors)
-
-    @property
-    def code(self) -> str:
-        """Return the stable code of an error."""
-        errors = self.body.get("errors", []) if isinstance(self.body, dict) else []
-        return str(errors[0].get("fields", {}).get("code", "")) if errors else ""
 
 
 class Ran(NamedTuple):
@@ -74,58 +44,35 @@ class Ran(NamedTuple):
         return " ".join(f"{self.out} {self.err}".split())
 
 
-class Peer:
-    """A daemon on a machine.
+class Peer(Daemon):
+    """A daemon on a machine. `settings` overrides keys of the daemon's configuration."""
 
-    `state` may be on one of the machine's own file systems. `settings` overrides keys of the
-    daemon's configuration.
-    """
+    programs = BIN
+    ready_s = DEADLINE_S
+    log_tail_chars = 12_000
 
     def __init__(self, machine: Machine, **settings: object) -> None:
-        self.machine = machine
-        self.address = machine.address
-        self.directory = machine.directory
-        self.state = self.directory / "state"
+        super().__init__(machine, machine.directory, machine.directory / "daemon.log")
         self.run_directory = self.directory / "run"
         self.bricks = self.directory / "bricks"
         # not this machine's own scripts, unless a test wants them
         self.hooks = self.directory / "hooks"
         self.socket = self.directory / "glusterd.socket"
         self.bricks.mkdir(exist_ok=True)
-        self.config = self.directory / "gd2raft.toml"
-        self.log = self.directory / "daemon.log"
-        self.process: Running | None = None
         self.cut_off = False
         self.accepts_lab_bricks = True  # A test of the harms of new bricks turns this off.
         self.planted_error = ""  # Any internal error without this text fails the test.
-        self.program: list[Path | str] = [BIN / "gd2raft"]
         self.configure(**settings)
 
     # the daemon
 
-    @property
-    def folder(self) -> Path:
-        """Return `directory` under the name that tests/released/make.py uses."""
-        return self.directory
-
     def configure(self, **settings: object) -> None:
         usual = {
-            "localstatedir": str(self.state),
             "rundir": str(self.run_directory),
-            "logdir": str(self.directory / "log"),
-            "logfile": "-",
-            "peeraddress": f"{self.address}:{PEER_PORT}",
-            "clientaddress": f"{self.address}:{REST_PORT}",
             "hooksdir": str(self.hooks),
             "glusterdsocket": str(self.socket),
         }
-        if isinstance(self.machine, Namespaced):  # Daemons on one machine need no join secret.
-            usual["joinsecretfile"] = join_secret(self.directory)
-        self.config.write_text(
-            "".join(
-                f"{key} = {json.dumps(value)}\n" for key, value in {**usual, **settings}.items()
-            )
-        )
+        super().configure(**(usual | settings))
 
     def altered(self, statement: str, *, after_imports: bool = False) -> None:
         """Change a constant of the daemon's code from its next start on.
@@ -136,43 +83,10 @@ class Peer:
         self.program = daemon_after(statement, after_imports=after_imports)
 
     def start(self) -> Peer:
-        """Start the daemon without waiting for it. See `ready`."""
-        assert self.process is None or self.process.poll() is not None, f"{self} runs already"
-        self.process = self.machine.start([*self.program, "--config", self.config], self.log)
+        assert not self.alive, f"{self} runs already"
+        super().start()
         daemon_logs.watch(self.log, self.planted_error)
         return self
-
-    def ready(self) -> Peer:
-        until(self.answers, f"the daemon of {self} answers")
-        return self
-
-    def answers(self) -> bool:
-        """Return whether the daemon responds. Raise RuntimeError if its process has exited."""
-        if self.process is not None and (code := self.process.poll()) is not None:
-            raise RuntimeError(f"the daemon of {self} ended with {code}: {self.log_tail()[-600:]}")
-        return self.call("GET", "/ping", timeout_s=2.0).status == 200
-
-    @property
-    def pid(self) -> int:
-        """Return the daemon's pid in the test's /proc."""
-        assert self.process is not None
-        return self.machine.pid(self.process)
-
-    @property
-    def alive(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def kill(self, sig: signal.Signals = signal.SIGKILL) -> None:
-        if self.process is not None and self.process.poll() is None:
-            self.process.send_signal(sig)
-            try:
-                self.process.wait(STOP_S)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait(STOP_S)
-                raise AssertionError(
-                    f"the daemon of {self} did not end within {STOP_S:g} s of {sig.name}"
-                ) from None
 
     def restart(self) -> Peer:
         self.kill()
@@ -188,13 +102,6 @@ class Peer:
                 f"the daemon of {self} did not exit within {seconds:g} s: {self.log_tail()[-600:]}"
             ) from None
 
-    def log_tail(self) -> str:
-        """The end of the log, without the reads that the test itself polls with."""
-        if not self.log.exists():
-            return "(no log)"
-        lines = self.log.read_text(errors="replace").splitlines(keepends=True)
-        return "".join(line for line in lines if "method='GET'" not in line)[-LOG_TAIL_CHARS:]
-
     # requests
 
     def call(
@@ -208,44 +115,30 @@ class Peer:
         key: str = "",
         accept: str = "",
         **query: str,
-    ) -> PeerResponse:
+    ) -> RestResponse:
         """Send one request with a valid token. `key` is its Idempotency-Key, and `accept` its consent.
 
         Raises OSError or http.client.HTTPException when there is no response.
         """
-        connection = self.connection(timeout_s)
-        path = quote(path)
-        data = None if body is None else json.dumps(body).encode()
-        try:
-            headers = self.headers(method, path, data) | ({"Idempotency-Key": key} if key else {})
-            accept = accept or (LAB_BRICKS if self.accepts_lab_bricks else "")
-            headers |= {"X-Gluster-Accept": accept} if accept else {}
-            connection.request(
-                method, path + (f"?{urlencode(query)}" if query else ""), data, headers
-            )
-            reply = connection.getresponse()
-            text = reply.read()
-            if connection.sock is not None:
-                connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_TIME_WAIT)
-        finally:
-            connection.close()
-        return PeerResponse(reply.status, reply.headers, json.loads(text) if text else None)
+        target = quote(path) + (f"?{urlencode(query)}" if query else "")
+        headers = {}
+        if key:
+            headers["Idempotency-Key"] = key
+        if accept or self.accepts_lab_bricks:
+            headers["X-Gluster-Accept"] = accept or LAB_BRICKS
+        with self.connected(timeout_s) as connection:
+            reply, data = exchange(connection, self.secret(), method, target, body, headers)
+        return RestResponse(reply.status, reply.headers, decoded(data))
 
-    def connection(self, timeout_s: float = 20.0) -> http.client.HTTPConnection:
-        """Open a connection to the daemon's REST API, without a token."""
-        connection = http.client.HTTPConnection(self.address, REST_PORT, timeout=timeout_s)
-        connection.sock = self.machine.connect(REST_PORT, timeout_s)
-        return connection
+    def secret(self) -> str:
+        """Return "" while the daemon has no secret, so that requests are sent without a token."""
+        try:
+            return super().secret()
+        except FileNotFoundError:
+            return ""
 
     def headers(self, method: str, path: str, data: bytes | None = None) -> dict[str, str]:
-        headers = {"Content-Type": "application/json"} if data is not None else {}
-        try:
-            secret = self.machine.seen(self.state / "auth").read_bytes().strip()
-        except FileNotFoundError:
-            return headers
-        return headers | {
-            "Authorization": f"Bearer {token.bearer('gd2', secret, method, path, int(time.time()))}"
-        }
+        return signed_headers(self.secret(), method, path, data)
 
     def get(self, path: str, /, **query: str) -> Any:
         """The body of a read that must succeed."""
@@ -255,12 +148,9 @@ class Peer:
 
     def text(self, path: str) -> str:
         """The body of a read that need not be JSON."""
-        connection = self.connection()
-        try:
-            connection.request("GET", path, headers=self.headers("GET", path))
-            return connection.getresponse().read().decode()
-        finally:
-            connection.close()
+        with self.connected(20.0) as connection:
+            _, data = exchange(connection, self.secret(), "GET", path)
+        return data.decode()
 
     def must(self, method: str, path: str, body: object = None, *, accept: str = "") -> Any:
         """The body of a write that must succeed."""
@@ -271,13 +161,7 @@ class Peer:
         return answer.body
 
     def gd2(self, *words: object, timeout_s: float = 90.0, yes: bool = True) -> Ran:
-        options = [
-            "--endpoints",
-            f"http://{self.address}:{REST_PORT}",
-            "--secret-file",
-            str(self.state / "auth"),
-            *(["-y"] if yes else []),
-        ]
+        options = [*self.gd2_options, "-y"] if yes else self.gd2_options
         arguments = [*map(str, words)]
         arguments += self._lab_consent(arguments)
         done = self.machine.run([str(BIN / "gd2"), *options, *arguments], timeout_s)
@@ -351,9 +235,6 @@ class Peer:
         assert pid in self.machine.gluster_processes(), f"{pid} is no process of {self}"
         self.machine.run(["kill", f"-{int(sig)}", str(pid)])
 
-    def __str__(self) -> str:
-        return self.address
-
     def __repr__(self) -> str:
         return f"<peer {self.address}>"
 
@@ -376,7 +257,6 @@ def at_terminal(peer: Peer, answer: str, *words: str) -> tuple[int, str]:
 
     It runs on the peer's machine, because the address of a peer in a namespace exists only there.
     """
-    options = [f"--endpoints=http://{peer.address}:{REST_PORT}", f"--secret-file={peer.state}/auth"]
-    command = [sys.executable, "-c", ON_TERMINAL, answer, BIN / "gd2", *options, *words]
+    command = [sys.executable, "-c", ON_TERMINAL, answer, BIN / "gd2", *peer.gd2_options, *words]
     done = peer.machine.run(list(map(str, command)), 100.0)
     return done.returncode, " ".join(done.stdout.split())

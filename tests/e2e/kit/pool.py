@@ -8,13 +8,19 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from bench.rig.daemon import start_all
+from bench.rig.machine_kinds import Machine
+from bench.rig.mounts import mount_command
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import POLL_S, NotDone, attempts, until
+
 from . import daemon_logs
-from .machine import SETTINGS, USUAL, Machine
-from .peer import Peer, PeerResponse
-from .waiting import until
+from .machine import SETTINGS, USUAL
+from .peer import Peer
 
 OPEN: list[Pool] = []
 """Pools of this test process, so that a failed test can show their logs."""
+EXIT_S = 5.0
 VOLUME_ID = "trusted.glusterfs.volume-id"
 NO_SPINNING = {"performance.enable-least-priority": "off"}
 """Options for a volume that may lack redundancy. Its bricks serve internal clients with one thread,
@@ -39,22 +45,36 @@ class Mount:
         """
         self.target.mkdir(parents=True)
         machine, server = self.peer.machine, self.peer.address
-        words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
-        words += ["-oacl"] * acl + [f"-o{option}" for option in options]
+        options = [f"log-file={self.log}", *options]
+        if acl:
+            options.append("acl")
+        words = mount_command(f"{server}:/{self.volume}", self.target, options)
         if machine.forks:
             directory = "" if self.volume.startswith("snaps/") else self.volume.partition("/")[2]
             volume = self.volume.removesuffix(f"/{directory}")
-            words = ["glusterfs", f"--log-file={self.log}", "--process-name", "fuse"]
+            words = ["glusterfs", "--process-name", "fuse"]
             words += [f"--volfile-server={server}", f"--volfile-id=/{volume}"]
             words += [f"--subdir-mount=/{directory}"] if directory else []
-            words += ["--acl"] * acl + [f"--{option}" for option in options]
-        done = machine.run([*words, str(self.target)])
+            words += [*(f"--{option}" for option in options), str(self.target)]
+        done = machine.run(words)
         assert done.returncode == 0 and self.path.stat().st_ino == 1, (
             f"mount of {self.volume} by {server}: {done.stderr or done.stdout}; {self.log_tail()}"
         )
         return self
 
     def detach(self) -> None:
+        """Unmount the volume, and wait until its client has exited.
+
+        Until then the bricks list the client, so a command that could harm it would be refused.
+        The client keeps running if the test has an open file there, and that is no error.
+        """
+        self.unmount()
+        for _ in attempts(EXIT_S, 0.01, POLL_S):
+            clients = self.peer.machine.gluster_processes().values()
+            if not any(str(self.target) in argv for argv in clients):
+                return
+
+    def unmount(self) -> None:
         """Unmount the volume, also in the mount namespaces that other tests have copied meanwhile.
 
         A copy would keep the client running. The kernel drops it when the mount point is removed.
@@ -102,10 +122,7 @@ class Pool:
         return self
 
     def start(self) -> Pool:
-        for peer in self.peers:
-            peer.start()
-        for peer in self.peers:
-            peer.ready()
+        start_all(self.peers)
         return self
 
     def admit(self, *addresses: str) -> Pool:
@@ -117,19 +134,17 @@ class Pool:
     def form(self, size: int = 0) -> Pool:
         """Probe all peers from the first, and wait until the voters vote and all see each other."""
         members = self.peers[: size or len(self.peers)]
-        for peer in members[1:]:
-            self[0].must("POST", "/v1/peers", {"addresses": [peer.address]})
+        self[0].probe(*members[1:])
         self.whole(members)
         return self
 
     def whole(self, members: Sequence[Peer] = ()) -> None:
         """Wait until all members are online, as each of them sees it, and as many vote as should."""
         members = members or self.peers
-        voters = 1 if len(members) < 3 else 3 if len(members) < 7 else 5
         for peer in members:
             until(
-                lambda peer=peer: is_whole(peer, len(members), voters),
-                f"{peer} sees {len(members)} peers online and {voters} voters",
+                lambda peer=peer: peer.sees_pool(len(members)),
+                f"{peer} sees {len(members)} peers online, and their voters",
             )
 
     def leader(self, members: Sequence[Peer] = ()) -> Peer:
@@ -156,7 +171,7 @@ class Pool:
 
     def create(
         self, name: str, *, peers: Sequence[int] = (), by: int = 0, **words: object
-    ) -> PeerResponse:
+    ) -> RestResponse:
         """Send POST /v1/volumes to peer `by`, with arguments named as in glusterd.
 
         Each of `peers` (by default all) gets one brick directory called `name`.
@@ -253,9 +268,9 @@ class Pool:
         """Stop everything that was started. Raise AssertionError if a process remains."""
         for mount in self.mounts:
             with contextlib.suppress(Exception):
-                mount.detach()
+                mount.unmount()
         for peer in self.peers:
-            with contextlib.suppress(AssertionError):
+            with contextlib.suppress(NotDone):
                 peer.kill()
         until(self._nothing_runs, "all bricks and clients have exited", 20)
         self._unmount_bricks()
@@ -294,11 +309,6 @@ MakePool = Callable[..., Pool]
 """(size, setting = USUAL, spare = 0) -> a pool that is not started yet and ends with the test: the
 fixture `make_pool`.
 """
-
-
-def is_whole(peer: Peer, size: int, voters: int) -> bool:
-    online = [p["online"] for p in peer.peers()]
-    return online == [True] * size and len(peer.status["voters"]) == voters
 
 
 def same_state(members: Sequence[Peer]) -> tuple[dict[str, dict[str, Any]]] | None:

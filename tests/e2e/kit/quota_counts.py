@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from bench.rig.waiting import until
 from gd2raft.brick.tree import Tree
 from gd2raft.features.check.scan import usage_counts
 from gd2raft.features.check.scan.connection import Connection
 from gd2raft.sunrpc.brick_access import Login
 from kit.checks import LAYOUTS
 from kit.pool import Pool
-from kit.waiting import until
 
 MIB = 1 << 20
 SIZE = "trusted.glusterfs.quota.size.1"

@@ -6,9 +6,10 @@ from typing import Any
 
 from searches import LONG
 
+from bench.rig.waiting import until
+
 from .peer import Peer
 from .pool import Pool
-from .waiting import until
 
 FILES = 100 if LONG else 40
 REPLICATED_FILES = 60 if LONG else 20

@@ -4,9 +4,9 @@ import hashlib
 import os
 from pathlib import Path
 
+from bench.rig.waiting import until
 from kit.peer import Peer
 from kit.pool import Mount
-from kit.waiting import until
 
 HEAL_S = 40.0
 

@@ -6,9 +6,10 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench.rig.waiting import until
+
 from .disks import shell
 from .peer import Peer
-from .waiting import until
 
 WITH_HOLDS = """
 import asyncio, contextvars, itertools, pathlib, sys

@@ -5,9 +5,9 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from bench.rig.waiting import until
 from kit.machine import run_well
 from kit.peer import Peer
-from kit.waiting import until
 
 SIGNATURE = "trusted.bit-rot.signature"
 PATIENCE_S = (10.0, 20.0, 40.0, 40.0)
@@ -36,6 +36,20 @@ def signed_file(directory: Path, data: bytes, on_bricks: Mapping[Peer, Path]) ->
         for peer in lacking():
             _restart_signer(peer)
     raise AssertionError(f"no file was signed on {lacking()}")
+
+
+def signed_copy(copies: Mapping[Peer, Path]) -> Path:
+    """Return a signed copy of a file that is older than the signers, whose first crawl finds it."""
+
+    def signed() -> list[Path]:
+        return [copy for copy in copies.values() if SIGNATURE in os.listxattr(copy)]
+
+    for seconds in PATIENCE_S:
+        with contextlib.suppress(AssertionError):
+            return until(signed, "a copy is signed", seconds)[0]
+        for peer in copies:
+            _restart_signer(peer)
+    raise AssertionError(f"no copy was signed on {list(copies)}")
 
 
 def _restart_signer(peer: Peer) -> None:

@@ -9,14 +9,15 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from bench.rig.rest import RestResponse
+from bench.rig.waiting import until
 from gd2raft.devices.pause import is_stopped
 
 from . import traps
 from .disks import NEIGHBOUR, Disks
-from .peer import Peer, PeerResponse
+from .peer import Peer
 from .pool import Mount
 from .traps import Points
-from .waiting import until
 
 WAIT_S = 120.0
 
@@ -198,7 +199,7 @@ class Scenario:
 
     def _interrupted(
         self, points: Points, method: str, path: str, body: object = None
-    ) -> Iterator[PeerResponse | None]:
+    ) -> Iterator[RestResponse | None]:
         """Yield the answer to each interrupted attempt once it has been finished or undone.
 
         The answer is None if the first peer's daemon died. The last attempt is not interrupted.

@@ -4,9 +4,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from bench.rig.waiting import until
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from kit.pool import Pool
-from kit.waiting import until
 
 OLD = {"dir/changed": "old", "dir/deleted": "old", "deleted": "old", "kept": "same"}
 NEW = {"dir/changed": "new", "kept": "same"}

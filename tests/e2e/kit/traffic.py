@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from kit.waiting import pause, until
+from bench.rig.waiting import pause, until
 
 DIRECTORIES = 4
 """A directory costs more than a file to create, rebalance and heal."""

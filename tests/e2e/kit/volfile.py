@@ -2,11 +2,12 @@
 
 import asyncio
 
+from bench.rig.rest import CLIENT_PORT
 from gd2raft.sunrpc.client import call
 from gd2raft.sunrpc.dict_codec import encode_dict
 from gd2raft.sunrpc.xdr import Writer
 
-from .peer import REST_PORT, Peer
+from .peer import Peer
 
 HANDSHAKE = 14398633
 ASK_S = 20
@@ -28,7 +29,7 @@ def volfile_answer(peer: Peer, key: str) -> bytes:
     """Return the whole reply, including the other servers that it lists."""
 
     async def asked() -> bytes:
-        streams = await asyncio.open_connection(sock=peer.machine.connect(REST_PORT))
+        streams = await asyncio.open_connection(sock=peer.machine.connect(CLIENT_PORT))
         return await asyncio.wait_for(call(streams, *volfile_ask(key)), ASK_S)
 
     answer = asyncio.run(asked())

@@ -6,7 +6,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench import debian
-from kit.machine import Machine, run_well, tmpfs
+from bench.rig.machine_kinds import Machine
+from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import Pool
 

@@ -7,8 +7,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
-from .machine import Machine
-from .waiting import until
+from bench.rig.machine_kinds import Machine
+from bench.rig.waiting import until
 
 SNIFFER = """
 import socket, struct, sys

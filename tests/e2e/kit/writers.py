@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Event
 
-from .waiting import until
+from bench.rig.waiting import until
 
 RECORD_BYTES, RECORDS, FILES = 512, 256, 4
 WAIT_S = 90.0

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.repair.content import Content
+from bench.rig.damage.content import Content
 
 GFID = "trusted.gfid"
 LINK_TO = "trusted.glusterfs.dht.linkto"

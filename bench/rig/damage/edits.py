@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Iterable
 from pathlib import Path
 
-from bench.repair.bricks import BAD_FILE, GFID, LINK_TO, Brick, Node, parent_of, read_node
+from bench.rig.damage.bricks import BAD_FILE, GFID, LINK_TO, Brick, Node, parent_of, read_node
 
 AFR_DIRTY, EC_DIRTY = "trusted.afr.dirty", "trusted.ec.dirty"
 DATA, METADATA, ENTRIES = (1, 0, 0), (0, 1, 0), (0, 0, 1)

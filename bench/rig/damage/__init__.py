@@ -1,0 +1,1 @@
+"""Reads bricks without GlusterFS, and plants damage on them."""
