@@ -68,10 +68,13 @@ def test_an_empty_replica_is_filled_with_whole_files_and_shows_its_progress(pool
     peer.gd2_done("volume", "profile", "v", "start")
     peer.gd2_done("volume", "heal", "v", "enable")
     peer.gd2_done("volume", "heal", "v", "--wait")
-    calls = peer.gd2_done("volume", "profile", "v", "info").out
+    profile = peer.gd2_done("--json", "volume", "profile", "v", "info").json[2]
+    calls = {fop["name"]: fop["hits"] for fop in profile["details"]["cumulative"]["fops"]}
     # The new brick's own self-heal daemon keeps the defaults, and can reach a file first.
     untuned = "performing data selfheal" in (peer.directory / "log/glustershd.log").read_text()
-    assert "WRITE" in calls and (untuned or "RCHECKSUM" not in calls)
+    # The sources drop the tuning once the image is written, so a last small file can be compared.
+    # Comparing the image takes 256 checksums.
+    assert calls["WRITE"] and (untuned or calls.get("RCHECKSUM", 0) <= len(copies.OLD)), calls
     assert tree(peer.brick_directory("v") / "dir") == tree(root / "dir")
     assert (peer.brick_directory("v") / "dir/image").stat().st_blocks * 512 < 3 * MIB
     until(lambda: not pool[0].get("/v1/refills"), "the refill has ended")
