@@ -11,6 +11,7 @@ from bench.chaos.network import Network
 from bench.outage.faults import add_disk
 from bench.rig import ours
 from bench.rig.bare_pool import BarePool
+from bench.rig.mounts import connected_bricks
 from bench.rig.namespaces import Host, Rig
 from bench.rig.pool import GD2RAFT
 from bench.rig.rest import Json
@@ -89,11 +90,9 @@ def mounted(site: Site, name: str, type_: str, rng: random.Random) -> Iterator[V
         (target := host.directory / name).mkdir()
         host.run(["glusterfs", "-s", servers[0].address, f"--volfile-id={name}", target])
         volume.mounts[host] = host.path(str(target))
-    pattern = f".meta/graphs/active/{name}-client-*/private"
-    states = [state for mount in volume.mounts.values() for state in mount.glob(pattern)]
     wait_for(
         "the mounts reach all bricks",
-        lambda: all("connected = 1" in each.read_text() for each in states),
+        lambda: all(connected_bricks(root) == len(servers) for root in volume.mounts.values()),
         every=0.1,
     )
     yield volume

@@ -1,7 +1,6 @@
 """The pools and mounts of `bench files` and `bench caches`."""
 
 import json
-import re
 from pathlib import Path
 
 from bench.outage.pools import DEADLINE_S, POLL_S, Gd2raftPool, OutagePool
@@ -35,12 +34,5 @@ def mounted(pool: OutagePool, host: Host, volume: str, options: str = "defaults"
 
 def await_bricks(mount: Path, count: int) -> None:
     """Wait until the mount is connected to exactly this many bricks."""
-
-    def is_reached() -> bool:
-        try:
-            states = [p.read_text() for p in mount.glob(".meta/graphs/active/*-client-*/private")]
-        except OSError:  # The root cannot be looked up without bricks.
-            return False
-        return len(re.findall(r"^connected = 1", "".join(states), re.MULTILINE)) == count
-
-    wait_for(f"{mount.name} is connected to {count} bricks", is_reached, DEADLINE_S, POLL_S)
+    what = f"{mount.name} is connected to {count} bricks"
+    wait_for(what, lambda: mounts.connected_bricks(mount) == count, DEADLINE_S, POLL_S)

@@ -15,6 +15,7 @@ from pathlib import Path
 from bench.common import arguments, report
 from bench.common.proof import proved
 from bench.rig import ours
+from bench.rig.mounts import connected_bricks
 from bench.rig.namespaces import why_not as no_rig
 from bench.rig.sides import fresh_bricks
 from bench.rig.waiting import wait_for
@@ -125,9 +126,5 @@ def _mounted_volume(pool: ours.Gd2raft, name: str) -> Path:
         ["glusterfs", "-s", host.address, f"--volfile-id={name}", "-l", f"{target}.log", target]
     )
     mount = host.path(str(target))
-    states = list(mount.glob(f".meta/graphs/active/{name}-client-*/private"))
-    wait_for(
-        "the mount reaches all bricks",
-        lambda: all("connected = 1" in state.read_text() for state in states),
-    )
+    wait_for("the mount reaches all bricks", lambda: connected_bricks(mount) == len(bricks))
     return mount

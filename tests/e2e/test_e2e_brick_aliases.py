@@ -14,6 +14,7 @@ from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.signatures import signed_file
 
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
@@ -51,11 +52,7 @@ def exchange_for_an_empty_one(peer: Peer, brick: str, how: str) -> Path:
 
 
 def await_all_bricks(pool: Pool, mount: Mount) -> None:
-    clients = list(mount.path.glob(f".meta/graphs/active/{mount.volume}-client-*/private"))
-    assert len(clients) == 3
-    until(
-        lambda: all("connected = 1" in c.read_text() for c in clients), "the mount has all bricks"
-    )
+    until(lambda: connected_bricks(mount.path) == 3, "the mount has all bricks")
     pool[0].gd2_done("volume", "heal", mount.volume, "--wait")
 
 

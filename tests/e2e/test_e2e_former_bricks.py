@@ -7,6 +7,7 @@ from kit.backups import findings
 from kit.disks import shell
 from kit.pool import MakePool, Pool
 
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(500)]
@@ -68,8 +69,7 @@ def test_writes_through_an_old_graph_reach_the_successor(
     first.gd2_done("volume", "heal", "v", "--wait")
 
     former.machine.plug()
-    states = [old_mount / f".meta/graphs/active/v-client-{n}/private" for n in range(3)]
-    until(lambda: all("connected = 1" in s.read_text() for s in states), "it reconnects", 60)
+    until(lambda: connected_bricks(old_mount) == 3, "it reconnects", 60)
     for name in NAMES:
         with (old_mount / name).open("r+") as file:
             file.write("new")

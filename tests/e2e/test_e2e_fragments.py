@@ -18,6 +18,7 @@ from bench.integrity.cell import DAMAGED, Cell, Rendezvous
 from bench.integrity.pool import PEERS, Pool, pools
 from bench.integrity.volume_types import TYPES
 from bench.rig import machine
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 from gd2raft.brick import bitrot, heal_index, marks
 from gd2raft.brick.tree import gfid_of
@@ -379,24 +380,20 @@ def test_the_holds_of_1_1_0_last_until_renamed_fragments_have_their_new_names(
     no_heal = {"cluster.disperse-self-heal-daemon": "disable", "disperse.background-heals": "0"}
     root = copies.filled(pool, "v", no_heal, disperse=3)
     first, second, directory = pool[1], pool[2], root / "dir"
-    states = list(root.glob(".meta/graphs/active/v-client-*/private"))
     wanted = {f"f{number}": os.urandom(5000) for number in range(12)}
-
-    def connected() -> int:
-        return sum("connected = 1" in state.read_text() for state in states)
 
     (root / "new").mkdir()
     power_off(first)
-    until(lambda: connected() == 2, "the client has lost the first brick")
+    until(lambda: connected_bricks(root) == 2, "the client has lost the first brick")
     for name, content in {**wanted, "gone": b"x"}.items():
         (directory / name).write_bytes(content)
     first.start().ready()
-    until(lambda: connected() == 3, "the first brick has returned")
+    until(lambda: connected_bricks(root) == 3, "the first brick has returned")
     os.getxattr(directory, "trusted.ec.heal")
     assert (first.brick_directory("v") / "dir/f0").stat().st_size == 0
 
     power_off(second)
-    until(lambda: connected() == 2, "the client has lost the second brick")
+    until(lambda: connected_bricks(root) == 2, "the client has lost the second brick")
     brick = second.brick_directory("v")
     gone = brick / handle_of(gfid_of(os.fsencode(brick / "dir/gone")))
     for name in wanted:
@@ -404,7 +401,7 @@ def test_the_holds_of_1_1_0_last_until_renamed_fragments_have_their_new_names(
     (directory / "gone").unlink()
     hold(brick)
     second.start().ready()
-    until(lambda: connected() == 3, "the second brick has returned")
+    until(lambda: connected_bricks(root) == 3, "the second brick has returned")
     os.getxattr(directory, "trusted.ec.heal")
     assert not (brick / "dir/f0").exists()
     set_option(pool[0], "v", "cluster.disperse-self-heal-daemon", "enable")

@@ -14,6 +14,7 @@ from kit.pool import MakePool, Mount, Pool
 from searches import LONG
 
 import gd2raft
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 
 pytestmark = pytest.mark.real
@@ -135,12 +136,7 @@ def all_daemons_are_killed_at_once(pool: Pool, mount: Mount) -> None:
     assert volumes["v1"]["options"]["performance.io-cache"] == "off"
     # A new graph finds its bricks through their daemons, which the next part takes away.
     until(lambda: "v1-io-cache" not in mount.xlators(), "the client has the new graph", 60)
-    bricks = [mount.path / f".meta/graphs/active/v1-client-{n}/private" for n in range(3)]
-    until(
-        lambda: all("\nconnected = 1" in brick.read_text() for brick in bricks),
-        "the new graph has reached all bricks",
-        60,
-    )
+    until(lambda: connected_bricks(mount.path) == 3, "the new graph has reached all bricks", 60)
 
 
 def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:

@@ -12,6 +12,7 @@ from kit.pool import MakePool, Pool
 
 from bench.advice.cells import PASSED, Cell, judge
 from bench.advice.faults import NONE
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 from gd2raft.core.restored_bricks.generations import Stamp
 from gd2raft.core.volumes.brick_layout import STAMP
@@ -86,7 +87,7 @@ def test_swapped_disks_of_a_dispersed_volume_are_named_and_lose_nothing(
     wait_until_healthy(pool)
     assert copies.files(pool.mount("v").path) == copies.OLD
     # The mount may get its new graph before the bricks start, and retries every three seconds.
-    until(old_mount.stat, "the old mount has reconnected")
+    until(lambda: connected_bricks(old_mount) == 3, "the old mount has reconnected")
     assert copies.files(old_mount) == copies.OLD
 
 

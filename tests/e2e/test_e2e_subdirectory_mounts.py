@@ -10,6 +10,7 @@ from kit.network import health_says, healthy
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 
 from bench.rig.machine_kinds import Machine
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 from gd2raft.brick import marks
 
@@ -20,11 +21,6 @@ SOON = "import gd2raft.features.subdirectories.sharded as m; m.AGAIN_S = m.RETRY
 EARLIER = "import gd2raft.core.pool.feature_levels as f; f.FEATURES['safe-defaults'] = 99"
 """New volumes lack the protections, like those of an earlier release."""
 NO_LOOKUPS = "import gd2raft.features.subdirectories.lookups as m; m.CREATE_S = 0"
-
-
-def connected(mount: Mount) -> int:
-    states = mount.path.glob(".meta/graphs/active/v-client-*/private")
-    return sum("connected = 1" in state.read_text() for state in states)
 
 
 def mounted(pool: Pool, **shape: int) -> Mount:
@@ -40,7 +36,7 @@ def mounted(pool: Pool, **shape: int) -> Mount:
     pool.mounts[0].detach()
     pool[0].gd2_done("volume", "heal", "v", "disable")
     mount = pool.mount(f"v/{DEEP}")
-    until(lambda: connected(mount) == 3, "the mount reaches all bricks")
+    until(lambda: connected_bricks(mount.path) == 3, "the mount reaches all bricks")
     return mount
 
 
@@ -65,7 +61,10 @@ def test_a_new_brick_has_the_mounted_directories_when_the_command_ends(
     mount = mounted(pool := make_pool(3), **{kind: 3})
     assert "may not reach" not in change(pool, command)
     assert (pool[1].brick_directory("new") / DEEP).is_dir()
-    until(lambda: connected(mount) == len(pool.brick_status("v")), "the mount reaches all bricks")
+    until(
+        lambda: connected_bricks(mount.path) == len(pool.brick_status("v")),
+        "the mount reaches all bricks",
+    )
     (mount.path / "new").write_text("new")
     fresh = pool.mount(f"v/{DEEP}").path
     assert copies.files(fresh) == {"old": "old", "new": "new"}
@@ -83,7 +82,7 @@ def test_a_mount_outlasts_a_brick_that_lacks_its_directory(
     assert "blog/data of volume v may not reach" in change(pool, command)
     until(lambda: b"is not found" in mount.log.read_bytes(), "the brick has refused the mount")
     pool[0].gd2_done("volume", "heal", "v", "enable")
-    until(lambda: connected(mount) == 3, "the mount reaches all bricks", 90)
+    until(lambda: connected_bricks(mount.path) == 3, "the mount reaches all bricks", 90)
     assert (mount.path / "old").read_text() == "old"
 
 

@@ -1,9 +1,11 @@
 """Makes one copy of a volume stale, and compares the copies."""
 
 import shutil
+import stat
 import subprocess
 from pathlib import Path
 
+from bench.rig.mounts import connected_bricks
 from bench.rig.waiting import until
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from kit.pool import Pool
@@ -13,10 +15,12 @@ NEW = {"dir/changed": "new", "kept": "same"}
 
 
 def files(root: Path) -> dict[str, str]:
-    found = (
-        path.relative_to(root) for path in root.glob("[!.]*") for path in (path, *path.glob("*"))
-    )
-    return {str(path): (root / path).read_text() for path in found if (root / path).is_file()}
+    """Return the files of the top two levels. Unlike with `glob`, an unreadable directory raises."""
+    paths = [path for path in root.iterdir() if not path.name.startswith(".")]
+    for directory in [path for path in paths if stat.S_ISDIR(path.stat().st_mode)]:
+        paths += directory.iterdir()
+    regular = [path for path in paths if stat.S_ISREG(path.stat().st_mode)]
+    return {str(path.relative_to(root)): path.read_text() for path in regular}
 
 
 def filled(pool: Pool, name: str, options: dict[str, str] | None = None, **layout: object) -> Path:
@@ -24,12 +28,7 @@ def filled(pool: Pool, name: str, options: dict[str, str] | None = None, **layou
     pool.made(name, options=options or {}, **layout)
     bricks = pool.online(name)
     root = pool.mount(name).path
-    clients = root.glob(f".meta/graphs/active/{name}-client-*/private")
-    states = list(clients)
-    until(
-        lambda: sum("connected = 1" in state.read_text() for state in states) == len(bricks),
-        "the mount reaches all bricks",
-    )
+    until(lambda: connected_bricks(root) == len(bricks), "the mount reaches all bricks")
     (root / "dir").mkdir()
     for path, text in OLD.items():
         (root / path).write_text(text)
