@@ -51,7 +51,8 @@ def _remedy(volume: model.Volume) -> str:
             f"gd2 volume rekey {volume.name} force"
         )
     return (
-        "a mount cannot change its password, so unmount them first, and mount them again afterwards"
+        "a mount cannot change its password, so unmount them first, and mount them again "
+        "afterwards. Geo-replication has such mounts too, so stop its sessions meanwhile"
     )
 
 
