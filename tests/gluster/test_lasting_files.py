@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from gd2raft.core.volumes.open_files import OpenFile, OpenFiles
+from gd2raft.features.share import records as share_records
 from gd2raft.gluster import descriptors
 from gd2raft.gluster.evidence import lasting_files, open_files
 
@@ -93,8 +94,33 @@ def test_a_replica_without_the_descriptor_of_a_log_does_not_make_it_a_database(
         "returned": open_files.Found(OpenFiles(files={GFID: OpenFile("/f")}), [], awaited=awaited),
         "other": open_files.Found(OpenFiles(), [], write_only=write_only),
     }
-    parts = open_files._without_harmless(SimpleNamespace(bricks=list), replies, ())
+    parts = open_files._without_harmless(SimpleNamespace(bricks=list), replies, (), ())
     assert any(GFID in part.files for part in parts) == is_harmed
+
+
+@pytest.mark.parametrize(
+    ("volume", "path", "has_shares", "is_harmed"),
+    [
+        ("gluster_shared_storage", "/ctdb/lock", True, False),
+        ("gluster_shared_storage", "/ctdb/lock", False, True),
+        ("gluster_shared_storage", "/db", True, True),
+        ("data", "/ctdb/lock", True, True),
+    ],
+    ids=["our CTDB", "the site's own CTDB", "a database beside it", "another volume"],
+)
+def test_only_the_cluster_lock_that_the_daemons_take_again_is_no_harm(
+    monkeypatch, volume, path, has_shares, is_harmed
+):
+    async def send(*_, **__):
+        found = open_files.Found(OpenFiles(files={GFID: OpenFile(path)}), [])
+        return SimpleNamespace(values={"peer": found})
+
+    monkeypatch.setattr(open_files, "QUERY", SimpleNamespace(send=send))
+    view = SimpleNamespace(reader={share_records.SETUP: b""} if has_shares else {})
+    surveyed = SimpleNamespace(name=volume, bricks=list, subvols=())
+    context = SimpleNamespace(view=lambda: view)
+    found = asyncio.run(open_files.survey(context, surveyed, lasting=True))
+    assert (GFID in found.files) == is_harmed
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,10 @@ BRICK_DIRECTORY = "ss_brick"
 """Its brick on each peer, which is the only brick inside glusterd's working directory."""
 REKEY_COMMAND = f"gd2 volume rekey {NAME} force"
 """Changes the password and replaces the daemon's mounts, which lose their locks."""
+LOCK_DIRECTORY = "ctdb"
+"""It does not exist below the bare mount point, so CTDB can never lock a local file."""
+CLUSTER_LOCK = f"/{LOCK_DIRECTORY}/lock"
+"""The file that CTDB's leader locks while the pool has shares."""
 
 
 def is_for_peers_only(volume_name: str) -> bool:

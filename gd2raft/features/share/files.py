@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.volumes import previous_versions
+from gd2raft.core.volumes.shared_storage import CLUSTER_LOCK, LOCK_DIRECTORY
 from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
 from gd2raft.features.share import records
 from gd2raft.features.share.records import Share, User
@@ -27,9 +28,7 @@ MOUNT_UNIT = "share-mount-{}.service"
 """The name does not start with gd2raft, so that `systemctl restart 'gd2raft*'` spares it."""
 MOUNTS = "/run/gluster/shares"
 OF_VERSIONS = ":versions"
-LOCK_DIRECTORY = "ctdb"
-"""It does not exist below the bare mount point, so CTDB can never lock a local file."""
-LOCK_FILE = f"{MOUNTS}/{LOCK_VOLUME}/{LOCK_DIRECTORY}/lock"
+LOCK_FILE = f"{MOUNTS}/{LOCK_VOLUME}{CLUSTER_LOCK}"
 MARK = "# Written by gd2raft, which overwrites changes."
 
 UNCACHED = (

@@ -5,9 +5,10 @@ from typing import Literal
 
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.volumes.open_files import SHARE_SETUP
 
 CONFIGURATION = f"{model.FEATURES}share/config/"
-SETUP = f"{CONFIGURATION}setup"
+SETUP = SHARE_SETUP
 NODES = f"{CONFIGURATION}nodes/"
 USERS = f"{CONFIGURATION}users/"
 GROUPS = f"{CONFIGURATION}groups/"

@@ -19,6 +19,7 @@ from gd2raft.core.volumes.open_files import (
     NAMED_MAX,
     OpenFile,
     OpenFiles,
+    locked_again,
     merged,
     unnamed,
 )
@@ -114,7 +115,8 @@ async def survey(
     replies = answers.values
     seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
     silent = [brick for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen]
-    files = merged(_without_harmless(volume, replies, leaving), len(among or ()) or FILES_MAX)
+    ours = locked_again(context.view(), volume) if lasting else ()
+    files = merged(_without_harmless(volume, replies, leaving, ours), len(among or ()) or FILES_MAX)
     if usable(volume, {brick.id for brick in silent}):
         return files
     names = listed([brick_name(context.view(), brick) for brick in silent], NAMED_MAX)
@@ -130,13 +132,22 @@ async def survey(
 
 
 def _without_harmless(
-    volume: model.Volume, replies: Mapping[str, Found], leaving: Container[str]
+    volume: model.Volume,
+    replies: Mapping[str, Found],
+    leaving: Container[str],
+    ours: Container[str],
 ) -> list[OpenFiles]:
-    """Leave out write-only files, and images whose lock a brick that stays can hand over."""
+    """Leave out the files that a new graph does not harm.
+
+    These are write-only files, images whose lock a brick that stays can hand over, and the paths
+    in `ours`, which the daemons lock again.
+    """
     safe = {gfid for found in replies.values() for gfid in found.write_only}
+    for found in replies.values():
+        safe.update(gfid for gfid, file in found.open.files.items() if file.path in ours)
     for brick in volume.bricks():
-        if brick.id not in leaving and (found := replies.get(brick.peer_id)):
-            safe.update(found.images.get(brick.path, ()))
+        if brick.id not in leaving and (reply := replies.get(brick.peer_id)):
+            safe.update(reply.images.get(brick.path, ()))
     safe.difference_update(*(found.awaited for found in replies.values()))
     parts = []
     for found in replies.values():
