@@ -158,7 +158,11 @@ class Gd2raft:
 
     def _form_pool(self) -> None:
         # glusterd admits every machine, and both sides must have the same volfiles.
-        self.peers[0].call("POST", "/v1/clients/allow", {"addresses": ["*"]})
+        try:
+            self.peers[0].call("POST", "/v1/clients/allow", {"addresses": ["*"]})
+        except RestFailed as error:
+            if error.status != http.client.NOT_FOUND:  # So does a release that lacks this route.
+                raise
         self.peers[0].probe(*self.peers[1:])
         self.until_whole(self._size)
 

@@ -46,8 +46,9 @@ def until(what: str, condition: Callable[[], object]) -> float:
 
 
 class Office:
-    def __init__(self, rig: Rig, machines: list[Machine], floating: str) -> None:
-        self.rig, self.floating = rig, floating
+    def __init__(self, rig: Rig, machines: list[Machine], floating: str, old: bool) -> None:
+        """An `old` pool begins with a release that has no consents and admits every client."""
+        self.rig, self.floating, self._old = rig, floating, old
         self.servers, self.client, self.spare = machines[:3], machines[3], machines[4]
         self.guest_network = rig.add_tap()
 
@@ -56,13 +57,15 @@ class Office:
             server.run("btrfs subvolume create /bricks/data")
         bricks = " ".join(f"{server.name}:/bricks/data/brick" for server in self.servers)
         self.run("gd2 peer probe peer2 peer3")
-        self.run("gd2 cluster set accept power-cut")  # The bricks are on btrfs for its snapshots.
+        if not self._old:
+            self.run("gd2 cluster set accept power-cut")  # The bricks are on btrfs for snapshots.
         self.run(f"gd2 volume create data replica 3 {bricks} && gd2 volume start data")
 
     def share(self) -> None:
         """Set up the share. Only its last command may warn, and only of the short timeouts."""
-        self.run(f"gd2 client allow {self.client.address} {self.spare.address}")
-        self.run(f"gd2 client allow {self.client.address} volume data")
+        if not self._old:
+            self.run(f"gd2 client allow {self.client.address} {self.spare.address}")
+            self.run(f"gd2 client allow {self.client.address} volume data")
         self.run("gd2 snapshot config activate-on-create enable")
         for line in THREE_COMMANDS:
             typed = line.replace(with_prefix(FLOATING), with_prefix(self.floating))
@@ -202,7 +205,7 @@ def office(
         if ipv6:
             _use_ipv6(rig)
         machines = [Machine(rig, host, release) for host in rig.hosts]
-        made = Office(rig, machines, f"{NETWORK_V6}100" if ipv6 else FLOATING)
+        made = Office(rig, machines, f"{NETWORK_V6}100" if ipv6 else FLOATING, bool(commit))
         for server in made.servers:
             server.enable("gd2raft")
             if commit:

@@ -135,7 +135,8 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
         for host in peers:
             podman.start_peer(host)
         for host in peers[1:]:
-            podman("exec", host.name, *gd2(f"peer invite {host.address}").split()[-4:], on=host)
+            join_command = gd2(f"peer invite {host.address}").splitlines()[0]
+            podman("exec", host.name, *join_command.split(), on=host)
         for path in ("/srv/v", "/missing/parents/v"):
             create = ("gd2", "volume", "create", "v", f"{peers[0].address}:{path}", "force")
             code, output = podman.attempt("exec", "peer1", *create, on=peers[0])

@@ -1,6 +1,7 @@
 """The Debian package is the same wherever it is built, and works on each release."""
 
 import hashlib
+import shutil
 from pathlib import Path
 
 import pytest
@@ -13,18 +14,23 @@ from bench import debian
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
 
 RELEASES = (12, 13)
+OUTCOMES = ROOT / "bench/results/long-tests.jsonl"
+BIND_AND_RUN = 'mount --bind "$0" "$1" && shift && exec "$@"'
 
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[int, Path]:
     """Build a package on each release. Each is also unpacked, at its path without the suffix."""
+    # The package's manual contains the outcomes, to which this run keeps appending.
+    frozen = shutil.copy(OUTCOMES, tmp_path_factory.mktemp("outcomes"))
+    with_frozen_outcomes = ("unshare", "--mount", "sh", "-c", BIND_AND_RUN, frozen, OUTCOMES)
     built = {}
     for release in RELEASES:
         file = tmp_path_factory.mktemp("package") / f"from{release}.deb"
         build = ["env", "DPKG_DEB_COMPRESSOR_TYPE=none", str(ROOT / "dev"), "package", str(file)]
         if release != debian.running():
             build = debian.command(release, build, debian.tools())
-        run(*build)
+        run(*with_frozen_outcomes, *build)
         run("dpkg-deb", "--raw-extract", file, file.with_suffix(""))
         built[release] = file
     return built

@@ -564,9 +564,11 @@ class TestPeersAgree:
         chain = f"type nat hook output priority -100; ip daddr {FLOATING} {turns};"
         site.client.run(f"nft 'table ip turns {{ chain output {{ {chain} }}; }}'")
         try:
-            session = f"sleep 20 2>&- | smbclient //{FLOATING}/office -U '{USER}%{PASSWORD}' &>/dev/null &"
+            session = f"sleep 600 2>&- | smbclient //{FLOATING}/office -U '{USER}%{PASSWORD}' &>/dev/null &"
+            session += " echo $! >> /run/sessions;"
             site.client.run(f"{session} {session}")
             until("two connections reach two peers", lambda: len(connected_peers(site)) == 2)
+            site.client.run("kill $(cat /run/sessions)")
             ours = tortured(site, FLOATING)
         finally:
             site.client.run("nft delete table ip turns")

@@ -442,7 +442,7 @@ def test_checks_repairs_and_kept_copies(site: tuple[Pool, Page]) -> None:
     data = os.urandom(50_000)
     for name in ("outvoted", "undecided", "one", "two", "three"):
         (mount.path / name).write_bytes(data)
-    (mount.path / "large").write_bytes(os.urandom(32 << 20))
+    (mount.path / "large").write_bytes(os.urandom(128 << 20))  # A check lasts until it is stopped.
     settle(vandal, mount)
     (bricks,) = vandal.sets
 

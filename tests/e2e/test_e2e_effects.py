@@ -158,7 +158,6 @@ def ways_of(site: Site, effect: str) -> list[Callable[[], str]]:
     spare = site.pool[3]
     volume_id = site.peer.get("/v1/volumes/v")["id"].replace("-", "")
     brick_id = site.brick(site.pool[2])["id"].replace("-", "")
-    grown = functools.partial(site.pool_file, "v", {"size": "2GiB", "replica": 3})
     evict = heketi("POST", f"/bricks/to-evict/{brick_id}")
     moves = [*typed(*site.replacement()), evict, site.drain, site.evacuation]
     match effect:
@@ -174,7 +173,7 @@ def ways_of(site: Site, effect: str) -> list[Callable[[], str]]:
         case "BricksChanged" | "NewGraph":
             return [
                 *moves,
-                grown,
+                functools.partial(site.gd2, "volume", "expand", "v", "size", "1GiB"),
                 heketi("POST", f"/volumes/{volume_id}/expand", {"expand_size": 1}),
             ]
         case "OptionsChanged":
@@ -299,7 +298,8 @@ def test_a_harm_asks_a_person_holds_a_drain_and_delays_no_failed_device(site: Si
     )
     until(lambda: site.brick(pool[2]), "the brick leaves the failed device", WAIT_S)
     site.peer.gd2_done("volume", "heal", "v", "--wait")
-    assert warning in site.peer.gd2_done(*site.replacement(), "accept-loss").prose
+    consents = ("accept-loss", "accept-power-cut")  # The new brick is a directory on btrfs.
+    assert warning in site.peer.gd2_done(*site.replacement(), *consents).prose
 
 
 def test_a_schedule_goes_ahead_despite_a_harm_and_records_it(site: Site) -> None:
