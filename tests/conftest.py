@@ -151,13 +151,12 @@ def order_for_workers(items: list[pytest.Item], stored: dict[str, float]) -> Non
     """
     groups: dict[str, list[pytest.Item]] = {}
     for item in items:
-        name = item.nodeid
-        if item.get_closest_marker("real") is None or _shares_a_fixture(item):
-            name = f"{item.path.parent.name}.{item.path.stem}"
+        name = _shared_group(item)
+        if name:
             # as the mark xdist_group would: pytest-xdist 3.8 writes where pytest 9.2 doesn't read
             item._id = coerce_node_id(f"{item.nodeid}@{name}")
             assert item.nodeid.endswith(f"@{name}"), "pytest keeps a test's id elsewhere now"
-        groups.setdefault(name, []).append(item)
+        groups.setdefault(name or item.nodeid, []).append(item)
 
     def expected_s(group: list[pytest.Item]) -> float:
         return sum(durations.expected_s(item, stored) for item in group)
@@ -177,6 +176,18 @@ def order_for_workers(items: list[pytest.Item], stored: dict[str, float]) -> Non
         for number, group in enumerate(kind)
     ]
     items[:] = [item for _, group in sorted(places, key=lambda place: place[0]) for item in group]
+
+
+def _shared_group(item: pytest.Item) -> str:
+    """Return the name of the test's group, or "" if it is alone.
+
+    The busy tests form one group, because several guests at once starve the daemons of other tests.
+    """
+    if item.get_closest_marker("busy") and item.get_closest_marker("long"):
+        return "busy"
+    if item.get_closest_marker("real") is None or _shares_a_fixture(item):
+        return f"{item.path.parent.name}.{item.path.stem}"
+    return ""
 
 
 def _shares_a_fixture(item: pytest.Item) -> bool:

@@ -20,7 +20,12 @@ from deploy_machines import ROOT
 from bench import debian
 
 COMMAND_S = 1800
-pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(3 * COMMAND_S)]
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.busy,
+    pytest.mark.long,
+    pytest.mark.timeout(3 * COMMAND_S),
+]
 
 DEMO_MB_MAX = 750  # Half of this is Python 3.15 with its installer and downloads.
 # The arguments are the root directory and a command. The mounts disappear with the namespace.

@@ -17,6 +17,7 @@ from gd2raft.brick import name_hash
 
 pytestmark = [
     pytest.mark.real,
+    pytest.mark.busy,
     pytest.mark.long,
     pytest.mark.timeout(1800),
     pytest.mark.xdist_group("arm64"),

@@ -11,7 +11,7 @@ from bench.rig.guest import missing_packages, run_in_guest
 LONG = os.environ.get("GD2_LONG", "")
 GUEST_S = 3600 if LONG else 860
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(GUEST_S + 40)]
+pytestmark = [pytest.mark.real, pytest.mark.busy, pytest.mark.timeout(GUEST_S + 40)]
 
 CASES = Path(__file__).with_name("lvm_in_guest.py")
 TAKEOVER = CASES.with_name("takeover_in_guest.py")

@@ -20,7 +20,12 @@ DISKS = (
     "virtio-blk",
 )
 
-pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(GUEST_S + 900)]
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.busy,
+    pytest.mark.long,
+    pytest.mark.timeout(GUEST_S + 900),
+]
 
 
 def test_a_failing_nvme_disk_gives_a_finding_that_names_its_brick(tmp_path: Path) -> None:
