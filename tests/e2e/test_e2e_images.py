@@ -123,14 +123,16 @@ def test_a_guest_needs_consent_only_when_the_last_brick_that_knows_its_lock_leav
         ("volume", "replace-brick", "vms", peer.brick("b1/vms"), new[at - 1], "commit", "force")
         for at, peer in enumerate(pool.peers)
     ]
+    # After the first new graph, only one brick of a dispersed set knows the lock. The gfid chooses it.
+    later_consent = ("accept-open-files",) if shape.startswith("disperse") else ()
     with running_guest(pool, shape) as guest:
-        for move in moves[:2]:
+        for move in (moves[0], (*moves[1], *later_consent)):
             pool[0].gd2_done(*move)
             guest.await_writes()
             pool[0].gd2_done("volume", "heal", "vms", "--wait")
         refused = pool[0].gd2(*moves[2])
         assert names_guest(refused.err) and "accept-open-files" in refused.err, refused.err
-        pool[0].gd2_done("volume", "set", "vms", "features.uss", "on")
+        pool[0].gd2_done("volume", "set", "vms", "features.uss", "on", *later_consent)
         guest.await_writes()
         guest.stop()
         assert guest.errors == [] and guest.is_stored_in(pool.mount("vms"))
