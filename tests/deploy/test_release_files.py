@@ -11,9 +11,10 @@ import subprocess
 import sys
 import tempfile
 import threading
+import tomllib
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from importlib.metadata import metadata, version
+from importlib.metadata import metadata, packages_distributions, version
 from pathlib import Path
 
 import pytest
@@ -217,3 +218,18 @@ def test_every_bundled_library_is_listed_with_a_licence() -> None:
     found = {name: bill_of_materials.licences(metadata(name)) for name in locked()}
     assert [name for name, licences in found.items() if not licences] == []
     assert found["requests"] == [{"expression": "Apache-2.0"}]
+
+
+def test_pip_gets_every_library_that_the_build_of_a_wheel_imports() -> None:
+    script = (
+        "import sys; before = set(sys.modules); import documents, manual; manual.files()"
+        "; print(*set(sys.modules) - before)"
+    )
+    folder = Path(documents.__file__).parent
+    modules = subprocess.check_output([sys.executable, "-c", script], cwd=folder, text=True).split()
+    owners = packages_distributions()
+    imported = {name for module in modules for name in owners.get(module, ())}
+    imported -= {"gd2raft", "typing_extensions"}  # msgspec uses the latter only if it is installed.
+    requirements = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
+    assert "click" in imported
+    assert imported <= {re.split("[=<>]", each)[0] for each in requirements}
