@@ -279,6 +279,7 @@ def test_a_refill_of_a_full_disk_keeps_only_the_files_that_differ(
         number = stamp_of(peer).own.number
         copies.change(root)
         await_witnesses(pool, peer, number)
+        await_end_of_writes(pool)  # Otherwise the client marks its changes, and they simply heal.
         power_off(peer)
         shutil.rmtree(directory)
         peer.machine.run(["cp", "-a", str(backup), str(directory)])
