@@ -69,7 +69,9 @@ def test_both_trees_end_equal_however_two_workers_are_interleaved(
         assert [worker.skipped() for worker in sites.workers] == ["", ""]
 
 
-@pytest.mark.skipif(not (tools.syncdaemon() / "gsyncd.py").exists(), reason="gsyncd is missing")
+@pytest.mark.skipif(
+    not (tools.syncdaemon() / "gsyncd.py").exists(), reason="GlusterFS's gsyncd is not installed"
+)
 def test_no_file_stays_empty_with_a_gsyncd_that_sends_data_once_in_a_batch(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
