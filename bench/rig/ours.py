@@ -161,7 +161,7 @@ class Gd2raft:
         try:
             self.peers[0].call("POST", "/v1/clients/allow", {"addresses": ["*"]})
         except RestFailed as error:
-            if error.status != http.client.NOT_FOUND:  # So does a release that lacks this route.
+            if error.status != http.client.NOT_FOUND:  # A release without this route admits all.
                 raise
         self.peers[0].probe(*self.peers[1:])
         self.until_whole(self._size)
