@@ -121,16 +121,16 @@ def test_settling_a_process_leaves_no_small_holes_in_its_memory() -> None:
 from bench.crowd import holes
 kept = [bytes(100) for _ in range(20000)]
 del kept[::2]
-before = sum(size * free for size, free in holes.free_blocks().items())
+before = max(size * free for size, free in holes.free_blocks().items())
 holes.settle()
-print(before, sum(size * free for size, free in holes.free_blocks().items()))
+print(before, max(size * free for size, free in holes.free_blocks().items()))
 """
     done = subprocess.run(
         [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=60
     )
     before, after = map(int, done.stdout.split())
-    # The remaining holes are in pools that were just started.
-    assert before > 1_000_000 and after < before / 10, done.stderr
+    # Each size can keep the rest of one pool of 16 KiB, which was just started.
+    assert before > 1_000_000 and after < 16 * 1024, done.stderr
 
 
 @pytest.mark.real
