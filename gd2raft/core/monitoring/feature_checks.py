@@ -30,7 +30,7 @@ class HealthCheck(NamedTuple):
         """Yield the findings with `Code` objects, and raise if they cannot be shown."""
         tried: set[Code] = set()
         for found in self.find(view):
-            # A check may pass the name of its own code, as the porting guide's example does.
+            # A check may pass the name of its own code, as the porting guide allows.
             finding = found if isinstance(found.code, Code) else found._replace(code=self.code)
             if finding.code not in tried:
                 tried.add(finding.code)

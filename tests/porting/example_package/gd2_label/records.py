@@ -36,21 +36,21 @@ def incomplete(view: model.View) -> Iterator[Label]:
             yield label
 
 
+LABEL_MISSING = Code(
+    "LABEL_MISSING",
+    Severity.INFO,
+    means="A brick was added to a labelled volume and does not carry the label yet.",
+    do="Bring all peers of the volume online. The leader then labels the brick.",
+)
+
+
 def find_unlabelled(view: model.View) -> Iterator[Finding]:
     for label in incomplete(view):
         what = f"volume {label.volume} has bricks without its label"
-        yield Finding("LABEL_MISSING", what, About.VOLUME, label.volume, volume=label.volume)
+        yield Finding(LABEL_MISSING, what, About.VOLUME, label.volume, volume=label.volume)
 
 
-UNLABELLED = HealthCheck(
-    Code(
-        "LABEL_MISSING",
-        Severity.INFO,
-        means="A brick was added to a labelled volume and does not carry the label yet.",
-        do="Bring all peers of the volume online. The leader then labels the brick.",
-    ),
-    find_unlabelled,
-)
+UNLABELLED = HealthCheck(LABEL_MISSING, find_unlabelled)
 
 
 def find_damaged(view: model.View, volume: model.Volume) -> Iterator[Damage]:
