@@ -81,9 +81,18 @@ def with_slow_file(pool, width, **shape) -> tuple[list[str], bytes]:
     return old, data
 
 
-def until_the_copy_runs(pool) -> None:
+def until_the_copy_runs(pool, file) -> None:
+    """Keep the file's mount in use meanwhile.
+
+    An idle mount switches to the job's graph only at its next request, and waits for every brick then.
+    """
     copy = pool[0].brick_directory("new0") / "large"
-    until(lambda: copy.exists() and copy.stat().st_size, "the copy has begun", JOB_S, every=0.05)
+
+    def has_begun() -> bool:
+        os.fstatvfs(file.fileno())
+        return copy.exists() and copy.stat().st_size > 0
+
+    until(has_begun, "the copy has begun", JOB_S, every=0.05)
 
 
 @pytest.mark.long
@@ -134,7 +143,7 @@ def test_a_write_does_not_wait_for_a_frozen_target(pool):
         pool[0].must(
             "POST", "/v1/volumes/v/remove-brick/start", {"bricks": old}, accept="open-files"
         )
-        until_the_copy_runs(pool)
+        until_the_copy_runs(pool, file)
         os.kill(frozen, signal.SIGSTOP)
         try:
             file.write(b"written")
