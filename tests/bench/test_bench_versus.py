@@ -2,13 +2,15 @@
 
 import json
 import os
+import subprocess
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
-from bench.common import records
+from bench.common import records, report
 from bench.integrity import disks, run
 from bench.integrity.versus import documents, space
 from bench.integrity.versus.clients import Clients
@@ -132,15 +134,40 @@ def test_both_daemons_meet_the_same_cut_during_a_first_heal(tmp_path: Path) -> N
 
 @pytest.mark.real
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("release", ["", pytest.param("1.0.0", marks=pytest.mark.long)])
-def test_a_network_break_only_pauses_two_copies_except_under_1_0_0(
-    tmp_path: Path, release: str
-) -> None:
+def test_a_network_break_only_pauses_two_copies(tmp_path: Path) -> None:
     options = ["--seed", "1", "--rounds", "1", "--records", str(tmp_path / "attempts")]
-    run.main(
-        [*VERSUS, "break-all/replica2", *options, *(["--against", release] if release else [])]
-    )
+    run.main([*VERSUS, "break-all/replica2", *options])
     (ours,) = (
         each for each in records.load(tmp_path / "attempts", Attempt) if each.daemon == GD2RAFT
     )
-    assert ours.changes and bool(ours.harm) == bool(release), ours
+    assert ours.changes and not ours.harm, ours
+
+
+WITH_SHORT_TIMEOUTS = """
+import sys
+from bench.integrity.pool import Pool
+from bench.integrity.versus import attempt
+from gd2raft.core.options.tcp_timeouts import OPTIONS
+
+def create(self, kind, sets, real=Pool.create):
+    real(self, kind, sets)
+    for name, value in OPTIONS.items():  # Their group is refused for two copies.
+        self.gd2("volume", "set", kind.name, name, value, "accept-split-brain")
+
+Pool.create = create
+attempt.main(*sys.argv[1:])
+"""
+
+
+@pytest.mark.real
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_the_same_break_is_seen_to_harm_two_copies_with_short_timeouts(tmp_path: Path) -> None:
+    arguments = [tmp_path, GD2RAFT, "1", "break-all", "replica2"]
+    done = subprocess.run(
+        [sys.executable, "-c", WITH_SHORT_TIMEOUTS, *arguments],
+        cwd=report.ROOT,
+        capture_output=True,
+        text=True,
+    )
+    assert done.stdout and json.loads(done.stdout)["harm"], done
