@@ -98,8 +98,9 @@ def _start_moving_a_slow_file(scene: Scene) -> str:
     }
     scene.create(1, options=options)
     scene.programs.create([path := "d/large"], SLOW_FILE_BYTES)
+    # A running brick ignores a change of the delay, so only the new ones are slow.
+    scene.command("set", "delay-gen.delay-duration", str(SLOW_WRITE_US))
     scene.add_set()
     scene.sets.reverse()  # The last set leaves.
-    scene.command("set", "delay-gen.delay-duration", str(SLOW_WRITE_US))
     scene.remove("start")
     return path

@@ -181,11 +181,12 @@ def test_the_movers_of_three_peers_together_keep_min_free_disk(make_pool: MakePo
         with (root / f"file{number}").open("wb") as file:
             file.seek(offset)
             file.write(data)
+    # A running brick ignores a change of the delay, so only the new ones are slow.
+    pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "200000")
     full = [peer.brick("full/brick") for peer in pool.peers]
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": full, "force": True})
     for peer in pool.peers:
         peer.machine.seen(peer.bricks / "full/filler").write_bytes(bytes(164 * MIB))
-    pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "200000")
     disk = pool[0].machine.seen(pool[0].bricks / "full")
     done = threading.Event()
 

@@ -21,12 +21,6 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
 
 MIB = 1 << 20
 LARGE_JOB_S = 900.0
-SLOW_WRITES = {
-    "debug.delay-gen": "posix",
-    "delay-gen.delay-percentage": "100",
-    "delay-gen.delay-duration": "1",
-    "delay-gen.enable": "write",
-}
 
 
 def removal(pool: Pool, action: str, bricks: list[str]) -> None:
@@ -76,7 +70,7 @@ def test_a_shrink_keeps_its_mover_through_an_upgrade(
         "bricks": [brick for bricks in sets for brick in bricks],
         "replica": 3,
         "force": True,
-        "options": NO_SPINNING | SLOW_WRITES | options,
+        "options": NO_SPINNING | options,
         "allow-advanced-options": True,
     }
     pool[0].must("POST", "/v1/volumes", request)
@@ -87,13 +81,11 @@ def test_a_shrink_keeps_its_mover_through_an_upgrade(
         (root / f"d{number % 4}").mkdir(exist_ok=True)
         (root / f"d{number % 4}/file{number}").write_bytes(os.urandom(4096))
     before = checksums(root)
-    pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "3000000")
     removal(pool, "start", sets[2])
     until(lambda: job_of(pool[0], "v", "remove-brick")["files"], "files move", JOB_S, every=0.5)
 
     upgrade_all(pool)
     assert data_files(pool[0].brick_directory("first")), "the shrink has ended too early"
-    pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "1")
     assert over(pool[0], "v", "remove-brick")["careful"] == bool(options)
     removal(pool, "commit", sets[2])
     assert read(pool, "v") == before

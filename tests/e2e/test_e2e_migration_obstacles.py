@@ -76,8 +76,9 @@ def with_slow_file(pool, width, **shape) -> tuple[list[str], bytes]:
     old = start(pool, width, {**SLOW_WRITES, "cluster.heal-timeout": heal_interval_s}, **shape)
     data = os.urandom(12 * MIB)
     (pool.mount("v").path / "large").write_bytes(data)
-    add_set(pool, width)
+    # A running brick ignores a change of the delay, so only the new ones are slow.
     pool[0].gd2_done("volume", "set", "v", "delay-gen.delay-duration", "1000000")
+    add_set(pool, width)
     return old, data
 
 
