@@ -25,9 +25,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def plain_name(nodeid: str) -> str:
     """Return the name by which a test can be run again."""
-    # conftest.py appends "@DIRECTORY.FILE" to the tests that must share a worker. If a test
-    # has parameters, pytest adds a second closing bracket after that.
-    return re.sub(r"@\w+\.\w+\]?$", "", nodeid)
+    # conftest.py appends "@DIRECTORY.FILE" or "@busy" to the tests that must share a worker. If a
+    # test has parameters, pytest adds a second closing bracket after that.
+    return re.sub(r"@(\w+\.\w+|busy)\]?$", "", nodeid)
 
 
 def tier_of(item: pytest.Item) -> str:

@@ -57,7 +57,8 @@ def open_points(long_tests: Iterable[str]) -> Iterator[str]:
     release = latest_release()
     attempts = [each for each in read(LONG_TESTS) if each.after == release]
     for test in long_tests:
-        own = [each for each in attempts if each.test == test]
+        # Some stored names end in that of the test's group.
+        own = [each for each in attempts if each.test.removesuffix("@busy") == test]
         # A machine that cannot run a test says nothing about the result of one that can.
         own = [each for each in own if each.outcome != "skipped"] or own
         if not own:
