@@ -83,8 +83,12 @@ func main() {
 	ctx := context.WithValue(context.Background(), api.ContextAccessToken, os.Args[2])
 
 	create := api.VolumeCreate{}
+	// The type of the list's items depends on the generator's release.
+	bricks, _ := json.Marshal([]string{os.Args[3]})
+	if err := json.Unmarshal(bricks, &create.Bricks); err != nil {
+		panic(err)
+	}
 	create.SetName("made")
-	create.SetBricks([]string{os.Args[3]})
 	create.SetForce(true)
 	execute("dry run", client.VolumeCreate(ctx).VolumeCreate(create).DryRun(true))
 	execute("create", client.VolumeCreate(ctx).VolumeCreate(create))
