@@ -200,8 +200,11 @@ def test_two_checkouts_build_the_same_debian_package(tmp_path: Path) -> None:
     for name in filter(None, listing.split("\0")):
         (copy / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / name, copy / name)
-    # The package contains the record of the long tests, which has grown since the first build.
     assert run("dpkg-deb", "--extract", "first.deb", "first", cwd=tmp_path).returncode == 0
+    # A cache that is newer than the commit would hide this difference.
+    link = tmp_path / "first/usr/lib/gd2raft/bin/python"
+    assert link.is_symlink() and link.lstat().st_mtime == file_tree.CACHED_TIME
+    # The package contains the record of the long tests, which has grown since the first build.
     record = "bench/results/long-tests.jsonl"
     shutil.copyfile(tmp_path / "first/usr/share/doc/gd2raft" / record, copy / record)
     shutil.copytree(wheels.DOWNLOADS, copy / ".dev/downloads")

@@ -131,7 +131,7 @@ def _finish(tree: Path, time: int) -> None:
     for path in tree.rglob("*"):
         if path.is_file() and not path.is_symlink():
             path.chmod(0o755 if path.parent == tree / "bin" else 0o644)
-            os.utime(path, (time, time))
+        os.utime(path, (time, time), follow_symlinks=False)
     python = carried_python.installed(platform.machine()) / carried_python.PROGRAM
     # The programs of geo-replication run in the system's Python, which cannot use this bytecode.
     words: list[str | Path] = [python, "-m", "compileall", "-q"]
