@@ -121,7 +121,7 @@ def main(words: list[str]) -> int:
     if options.write_docs:
         facts = [
             f"Each system runs three daemons in an empty pool, and memory is their median. The start time is that of a killed daemon, as the median of {ROUNDS} alternating rounds.",
-            "The installed size of gd2raft is its .deb, with libraries for three Python versions but without Python. "
+            "The installed size of gd2raft is its .deb, with its own Python and libraries. "
             "For glusterd it is glusterfs-server and glusterd.so, without GlusterFS's libraries. For etcd it is the stripped server.",
         ]
         report.write_section(
