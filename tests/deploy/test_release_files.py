@@ -228,8 +228,10 @@ def test_pip_gets_every_library_that_the_build_of_a_wheel_imports() -> None:
         "import sys; before = set(sys.modules); import documents, manual; manual.files()"
         "; print(*set(sys.modules) - before)"
     )
-    folder = Path(documents.__file__).parent
-    modules = subprocess.check_output([sys.executable, "-c", script], cwd=folder, text=True).split()
+    directory = Path(documents.__file__).parent
+    modules = subprocess.check_output(
+        [sys.executable, "-c", script], cwd=directory, text=True
+    ).split()
     owners = packages_distributions()
     imported = {name for module in modules for name in owners.get(module, ())}
     imported -= {"gd2raft", "typing_extensions"}  # msgspec uses the latter only if it is installed.
